@@ -10,8 +10,9 @@ import (
 	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 
-// Debezium's operations. The others create, read or update a row.
+// Debezium's operations. The others read or update a row.
 const (
+	opCreate   = 'c'
 	opDelete   = 'd'
 	opTruncate = 't'
 	opMessage  = 'm'

@@ -34,6 +34,26 @@ func (r *reader) key(dst []byte, f Format, s *record.Slab, i int) (_ []byte, ok 
 	return append(dst, text...), true, nil
 }
 
+// otherKey returns Row.OtherKey. Connect's header converters write a key as JSON. One that they
+// spell otherwise than the key converter matches no key.
+func (r *reader) otherKey(e *event) []byte {
+	var text []byte
+	switch e.op {
+	case opDelete:
+		text, _ = e.slab.Header(e.index, "__debezium.newkey")
+	case opCreate:
+		text, _ = e.slab.Header(e.index, "__debezium.oldkey")
+	}
+	if !bytes.HasPrefix(text, []byte("{")) || !jsonscan.Valid(text) {
+		return nil
+	}
+	v, _, err := r.payloadOf(datum.Value{Type: datum.Any, Data: text, IsJSON: true})
+	if err != nil || v.Data[0] != '{' {
+		return nil
+	}
+	return appendValues(nil, v)
+}
+
 // appendValues appends the only value of an object as JSON, or else an array of them.
 func appendValues(dst []byte, object datum.Value) []byte {
 	start, count := len(dst), 0

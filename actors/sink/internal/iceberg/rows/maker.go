@@ -97,7 +97,7 @@ func (m *Maker) Row(dst []byte, batch []record.View, s *record.Slab, i int) (row
 	}
 	row.Order = e.order()
 	if m.upsert && row.Op != Truncate {
-		row.Key = e.key
+		row.Key, row.OtherKey = e.key, m.reader.otherKey(e)
 	}
 	if row.Op != Put {
 		return row, nil

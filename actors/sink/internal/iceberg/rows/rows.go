@@ -52,6 +52,9 @@ type Row struct {
 	Order Order
 	// Unchanged says that the row has Debezium's placeholder for a long value; see Layout.Fill.
 	Unchanged bool
+	// OtherKey is for the two events of an update that changes the key: the text of the new key in
+	// the deletion, and of the old one in the creation. Else it is nil. It stays valid.
+	OtherKey []byte
 	// Unknown counts the values that went to UnknownColumn.
 	Unknown int
 }

@@ -57,7 +57,7 @@ func (v *View) Prepare(ctx context.Context, t *catalog.Table, removed Removed, n
 		}
 	}
 	if placeholders > 0 {
-		v.report.Warn("rows have Debezium's placeholder for an unchanged value, since the table had no earlier row; snapshot the source table again, and give it REPLICA IDENTITY FULL")
+		v.report.Warn("rows have Debezium's placeholder for an unchanged value, since the table had no earlier row, or a change of the key was split between two commits; snapshot the source table again, and give it REPLICA IDENTITY FULL")
 	}
 	if len(deletions) > 0 {
 		removed, err = removed.with(ctx, t, names, deletions)
@@ -71,33 +71,56 @@ func (v *View) fillUnchanged(ctx context.Context, reader persistence.TempMapRead
 		*file
 		layout *rows.Layout
 	}
-	wanted := map[source]map[int64]*change{}
+	wanted := map[source]map[int64][]*change{}
 	for i := range c.list {
 		ch := &c.list[i]
 		if ch.dropped || !ch.unchanged {
 			continue
 		}
-		e, found, err := v.rows.get(reader, ch.key)
+		first, err := c.followMoves(ch)
 		if err != nil {
 			return err
 		}
-		if from := (source{v.fileOf(e), ch.target.Layout}); found && from.file != nil {
+		e, found, err := v.earlierRow(reader, ch, first)
+		if err != nil {
+			return err
+		}
+		if from := (source{v.fileOf(e), ch.target.Layout}); found && ch.unchanged {
 			if wanted[from] == nil {
-				wanted[from] = map[int64]*change{}
+				wanted[from] = map[int64][]*change{}
 			}
-			wanted[from][e.position] = ch
+			wanted[from][e.position] = append(wanted[from][e.position], ch)
 		}
 	}
 	for from, changes := range wanted {
 		isWanted := func(position int64) bool { return changes[position] != nil }
 		err := datafile.Read(ctx, t.Files, from.DataFile, from.layout.Parquet, isWanted, func(position int64, old []byte) error {
-			return c.fill(changes[position], from.layout, old)
+			for _, ch := range changes[position] {
+				err := c.fill(ch, from.layout, old)
+				if err != nil {
+					return err
+				}
+			}
+			return nil
 		})
 		if err != nil {
 			return fmt.Errorf("read unchanged values from %s: %w", from.FilePath(), err)
 		}
 	}
 	return nil
+}
+
+// earlierRow finds the live row that has the unchanged values of ch. first is what followMoves has returned.
+func (v *View) earlierRow(reader persistence.TempMapReader, ch *change, first *move) (e entry, found bool, err error) {
+	if first != nil {
+		e, found, err = v.rows.get(reader, first.from)
+		if err != nil || found && v.fileOf(e) != nil && first.compare(e.order) >= 0 {
+			return e, found, err
+		}
+	}
+	// After a move, the key's own row counts only if the event is repeated. One from before is another row.
+	e, found, err = v.rows.get(reader, ch.key)
+	return e, found && v.fileOf(e) != nil && (ch.move == nil || ch.move.compare(e.order) <= 0), err
 }
 
 // Deletes writes the position deletes with which a prepared commit can follow the head of t.
