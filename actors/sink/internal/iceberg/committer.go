@@ -156,12 +156,19 @@ func (c *committer) finishTable(ctx context.Context, p *pending) error {
 		if err != nil && !errors.Is(err, catalog.ErrNoTable) {
 			return err
 		}
-		switch p.step(t, w.writer, w.place) {
+		next := p.step(t, w.writer, w.place)
+		if next == stepDropped {
+			t, next = c.findRenamed(ctx, p, w)
+		}
+		if next == stepDropped && ctx.Err() != nil {
+			return ctx.Err() // the next run searches again
+		}
+		switch next {
 		case stepDone:
-			c.checkpoints.claim(p.Table)
+			c.checkpoints.claim(t.Name)
 			return nil
 		case stepDropped:
-			w.report.Warn(fmt.Sprintf("the table was dropped or renamed, perhaps before it had its last %d records", p.Records))
+			w.report.Warn(fmt.Sprintf("the table was dropped, or renamed and not found, perhaps before it had its last %d records", p.Records))
 			return nil
 		case stepElsewhere:
 			return fmt.Errorf("%d records wait for the table in an earlier catalog, warehouse or namespace; deploy those settings again, or %s", p.Records, rereadAdvice)
@@ -181,6 +188,23 @@ func (c *committer) finishTable(ctx context.Context, p *pending) error {
 		}
 		load = c.tables.Load
 	}
+}
+
+// findRenamed returns the table of p under its new name, if p is its last commit or its next.
+// A search that fails must not hold up the other tables: the catalog may never allow one.
+func (c *committer) findRenamed(ctx context.Context, p *pending, w *tableWriter) (*catalog.Table, step) {
+	t, err := c.tables.note(c.tables.Find(ctx, p.UUID))
+	if err != nil {
+		if !errors.Is(err, catalog.ErrNoTable) {
+			c.env.Log.Warn("cannot find out whether the table was renamed", "table", p.Table, "err", err)
+		}
+		return nil, stepDropped
+	}
+	next := p.step(t, w.writer, w.place)
+	if next == stepConfirm {
+		return nil, stepDropped
+	}
+	return t, next
 }
 
 // confirmOwner fails if another cluster has taken over the tables as they were last loaded, or another node the channel.

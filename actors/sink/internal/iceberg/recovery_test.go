@@ -116,6 +116,53 @@ func TestADroppedTableHoldsUpNoOther(t *testing.T) {
 	}
 }
 
+// renamed is a catalog in which the table t has become the table old.
+type renamed struct{ catalog.Catalog }
+
+func asOld(t *catalog.Table, err error) (*catalog.Table, error) {
+	if err != nil {
+		return nil, err
+	}
+	old := *t
+	old.Name = "old"
+	return &old, nil
+}
+
+func (r renamed) Load(ctx context.Context, name string) (*catalog.Table, error) {
+	if name != "old" {
+		return nil, catalog.ErrNoTable
+	}
+	return asOld(r.Catalog.Load(ctx, "t"))
+}
+
+func (r renamed) Find(ctx context.Context, _ string) (*catalog.Table, error) {
+	return r.Load(ctx, "old")
+}
+
+func (r renamed) Commit(ctx context.Context, base *catalog.Table, change catalog.Change) (*catalog.Table, error) {
+	if base.Name != "old" {
+		return nil, catalog.ErrNoTable
+	}
+	original := *base
+	original.Name = "t"
+	return asOld(r.Catalog.Commit(ctx, &original, change))
+}
+
+func TestARenamedTableGetsTheCommitThatWasUnderWayOnce(t *testing.T) {
+	r := newRig(t, "t")
+	r.produce("", `{"v":"a"}`)
+	r.start().commit()
+	r.produce("", `{"v":"b"}`)
+	r.leavePending()
+	r.catalog = renamed{r.catalog}
+	unfinished := r.journal.backup()
+	r.start().Abandon()
+	r.expect("old", "v", "a", "b")
+	r.journal = unfinished // as after a kill just after the table's commit
+	r.start()
+	r.expect("old", "v", "a", "b")
+}
+
 func TestACommitWaitsForTheWarehouseThatHasItsFiles(t *testing.T) {
 	r := newRig(t, "t")
 	r.produce("", `{"v":"a"}`)

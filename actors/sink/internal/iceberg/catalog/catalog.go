@@ -22,6 +22,8 @@ type Catalog interface {
 	// Check fails if tables could not be written, such as for a wrong address or credential. It leaves nothing behind.
 	Check(ctx context.Context) error
 	Load(ctx context.Context, name string) (*Table, error)
+	// Find loads the table with a UUID, whatever its name is. It may have to load all.
+	Find(ctx context.Context, uuid string) (*Table, error)
 	// Create makes a table of format 2, and its namespace. The result may have other field ids than schema.
 	Create(ctx context.Context, name string, schema *iceberg.Schema, spec iceberg.PartitionSpec, properties map[string]string) (*Table, error)
 	// Commit applies a change atomically, and never retries one that may have been applied.

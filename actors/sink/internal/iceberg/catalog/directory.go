@@ -129,6 +129,9 @@ func (d *directory) Load(ctx context.Context, name string) (*Table, error) {
 	return d.table(name, v), nil
 }
 
+// Find finds nothing: a table in a directory cannot be renamed, since its metadata has absolute locations.
+func (d *directory) Find(context.Context, string) (*Table, error) { return nil, ErrNoTable }
+
 func (d *directory) current(ctx context.Context, name string) (*version, error) {
 	if !validName(name) {
 		return nil, errors.New("want a name without slashes")

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -164,6 +165,41 @@ func (r *rest) Load(ctx context.Context, name string) (*Table, error) {
 		return nil, fmt.Errorf("load table %s.%s: %w", r.config.Namespace, name, err)
 	}
 	return t, nil
+}
+
+// maxListPages bounds a listing, in case the catalog's page tokens never end.
+const maxListPages = 1000
+
+func (r *rest) Find(ctx context.Context, uuid string) (*Table, error) {
+	at, err := r.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	query, failure := "", ErrNoTable
+	for range maxListPages {
+		var page struct {
+			Identifiers []struct{ Name string }
+			Next        string `json:"next-page-token"`
+		}
+		err = r.client.call(ctx, at.namespace+"/tables"+query, nil, &page)
+		if err != nil {
+			return nil, fmt.Errorf("list the tables of %s: %w", r.config.Namespace, err)
+		}
+		for _, id := range page.Identifiers {
+			t, err := r.Load(ctx, id.Name)
+			if err == nil && t.UUID == uuid {
+				return t, nil
+			}
+			if err != nil && !errors.Is(err, ErrNoTable) {
+				failure = err // that may be another's table, so the search goes on
+			}
+		}
+		if page.Next == "" {
+			break
+		}
+		query = "?pageToken=" + escape(page.Next)
+	}
+	return nil, failure
 }
 
 func (r *rest) Commit(ctx context.Context, base *Table, change Change) (*Table, error) {

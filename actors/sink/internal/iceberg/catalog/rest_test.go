@@ -95,6 +95,27 @@ func (f *fake) wantRequests(t *testing.T, count int, texts ...string) {
 	}
 }
 
+func TestATableIsFoundByItsUUIDOnAnyPageAndPastForbiddenOnes(t *testing.T) {
+	f := newFake(t, httptest.NewServer)
+	f.handle(getNamespace+"/tables", func(w http.ResponseWriter, r *http.Request) {
+		page := `{"identifiers":[{"name":"dropped"},{"name":"secret"}],"next-page-token":"a b"}`
+		if r.URL.Query().Get("pageToken") == "a b" {
+			page = `{"identifiers":[{"name":"t"}],"next-page-token":null}`
+		}
+		_, _ = io.WriteString(w, page)
+	})
+	c := open(t, catalog.Config{URL: f.URL})
+	_, err := c.Find(t.Context(), "another")
+	if !errors.Is(err, catalog.ErrNoTable) {
+		t.Errorf("the search for another UUID returned %v, want %v", err, catalog.ErrNoTable)
+	}
+	f.answer(getNamespace+"/tables/secret", 403, `{"error":{"message":"no"}}`)
+	found, err := c.Find(t.Context(), load(t, c).UUID)
+	if err != nil || found.Name != "t" {
+		t.Errorf("the search returned %v and %v, want the table t", found, err)
+	}
+}
+
 func TestOnlyA409IsAConflictAndNoCommitIsSentTwice(t *testing.T) {
 	f := newFake(t, httptest.NewServer)
 	c := open(t, catalog.Config{URL: f.URL, Headers: http.Header{"Idempotency-Key": {"1"}}})
