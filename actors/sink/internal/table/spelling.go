@@ -45,7 +45,7 @@ func (s speller) branch(place string, t *datum.Type, siblings []*datum.Type) *da
 		t = &datum.Type{Kind: datum.Bytes, Form: datum.Text}
 	case first.Type == "bytes" && t.Kind == datum.String:
 		t = &datum.Type{Kind: datum.Bytes}
-	case first.Type == "long" && t.Kind == datum.Double:
+	case (first.Type == "long" || first.Tag == "long") && t.Kind == datum.Double:
 		t = datum.RecordOf(datum.Field{Type: t})
 		t.Form = datum.Inline // which prints no exponent for a long
 	}
@@ -60,7 +60,11 @@ func (s speller) spell(place string, t *datum.Type, siblings []*datum.Type) spel
 	own := spelling{Type: t.Tag(), Like: t.JSONKind().String()}
 	same := func(k spelling) bool { return k.Type == own.Type && (k.Like == own.Like || t.Kind != datum.Bytes) } // a decimal is bytes too
 	if i := slices.IndexFunc(s.known[place], same); i >= 0 {
-		return s.known[place][i]
+		k := &s.known[place][i]
+		if k.isBorrowed() && s.isTaken(place, k.Tag, t, siblings) {
+			k.Tag = k.Type
+		}
+		return *k
 	}
 	alike := slices.ContainsFunc(siblings, func(b *datum.Type) bool { return b != t && b.JSONKind() == t.JSONKind() })
 	for _, k := range s.known[place] {
@@ -68,9 +72,15 @@ func (s speller) spell(place string, t *datum.Type, siblings []*datum.Type) spel
 			continue
 		}
 		replaced := !slices.ContainsFunc(siblings, func(b *datum.Type) bool { return b.Tag() == k.Type })
+		tagsNumber := k.Tag != "" && t.JSONKind() == datum.Double
+		replaced = replaced && (!tagsNumber || !s.isTaken(place, k.Tag, t, siblings))
 		unnamed := t.Name == "" && new(datum.Kind).UnmarshalText([]byte(k.Type)) == nil
 		promoted := unnamed && (t.JSONKind() != datum.Double || k.Type != "bytes") // no other number becomes a decimal
 		if t.IsScalar() && replaced && (promoted || k.Tag == "") || t.JSONKind() == datum.Double && k.Tag == "" {
+			if tagsNumber { // or a number that joins the union later would get the tag too
+				own.Tag = k.Tag
+				s.known[place] = append(s.known[place], own)
+			}
 			return k
 		}
 		alike = true
@@ -80,6 +90,16 @@ func (s speller) spell(place string, t *datum.Type, siblings []*datum.Type) spel
 	}
 	s.known[place] = append(s.known[place], own)
 	return own
+}
+
+// isBorrowed reports whether k has the tag of the type that was promoted to it.
+func (k spelling) isBorrowed() bool { return k.Tag != "" && k.Tag != k.Type }
+
+// isTaken reports whether a sibling of t is written with a tag.
+func (s speller) isTaken(place, tag string, t *datum.Type, siblings []*datum.Type) bool {
+	return slices.ContainsFunc(siblings, func(b *datum.Type) bool {
+		return b != t && slices.ContainsFunc(s.known[place], func(k spelling) bool { return k.Type == b.Tag() && k.Tag == tag })
+	})
 }
 
 // itemsOf returns the place of the items of t. An array and a map in one union have nothing in common.
