@@ -91,7 +91,7 @@ func checkRegistration(was Broker, known bool, b Broker, in Input) error {
 	// A node that came back with nothing answers, too: it is another one that has
 	// kept the lease of the directory before.
 	case b.Store != was.Store && was.Up() && in.up(b.Node) && !in.expired(b.Node):
-		return refuse(kerr.DuplicateBrokerRegistration, "node %d is already running with a different data directory", brokerid.Of(b.Node))
+		return refuse(kerr.DuplicateBrokerRegistration, "node %d is already running with a different data directory; if it has just died, this ends by itself", brokerid.Of(b.Node))
 	}
 	return nil
 }
@@ -160,7 +160,7 @@ func (m *machine) checkRemoval(b Broker, abandon bool) error {
 					return err
 				}
 				return refuse(kerr.InvalidReplicationFactor,
-					"topic %s has %d replicas, and only %d nodes would remain: first run sluice scale topic %s --replicas %d", t.Name, len(wanted), len(stay), t.Name, len(stay))
+					"topic %s has %d replicas, and only %d nodes would remain: start another node, or first run sluice scale topic %s --replicas %d", t.Name, len(wanted), len(stay), t.Name, len(stay))
 			}
 		}
 	}

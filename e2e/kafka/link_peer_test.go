@@ -149,7 +149,7 @@ func copyUnderKills(t *testing.T, kafka *peers.Peer, old, here, imported *site, 
 	here.wantCommitted("billing", "txn", 5)
 	last := here.produce(here.client(), "txn", "new", "newer")
 	here.commit("billing", "txn", last)
-	here.sluice(0, "2 records more", "link rollback old")
+	here.sluice(0, "gained 2 records", "link rollback old")
 	old.wantCommitted("billing", "txn", last)
 
 	dir, want := filepath.Join(kafka.Dir, "data"), old.dumps(topics...)

@@ -45,6 +45,7 @@ func TestSettingsMoveWithALinkOrAreNamedByItsPlan(t *testing.T) {
 	here.until("kafka-configs --describe --group tidied", "!read_committed")
 	here.sluice(0, "grant it DescribeConfigs on the groups", "link status old")
 
+	harness.MustContain(t, plan, "this cluster's --bootstrap-server")
 	for _, advice := range regexp.MustCompile(`run: sluice (kafka-configs .*)`).FindAllStringSubmatch(plan, -1) {
 		here.tool(advice[1])
 	}

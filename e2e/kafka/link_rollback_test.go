@@ -34,14 +34,14 @@ func TestARefusedRollbackChangesNothing(t *testing.T) {
 	old.tool("acl allow ANONYMOUS read --group new")
 	harness.MustContain(t, here.sluice(0, "1 topic with 1 partition would go back", "link rollback old --dry-run"), "again with --copy-back")
 	here.produce(producer, "orders", "d")
-	here.sluice(0, "3 records more", "link rollback old")
+	here.sluice(0, "gained 3 records", "link rollback old")
 	old.wantCommitted("new", "orders", 2)
 	here.sluice(0, "equal on both sides up to the promotion", "link verify old")
 	here.sluice(0, "rolled back already", "link rollback old")
 
 	here.sluice(0, "now writable", "link failover old --topics orders")
 	here.produce(producer, "orders", "e")
-	here.sluice(0, "4 records more", "link rollback old")
+	here.sluice(0, "gained 4 records", "link rollback old")
 	wantSameDump(t, old.dumps("orders"), here.dumps("orders"))
 }
 
@@ -196,7 +196,7 @@ func TestARollbackSkipsNoRecordOfAPartitionThatWasRemovedAndAddedAgain(t *testin
 	here.tool("scale topic orders --partitions 2")
 	write(here, "after")
 	here.sluice(1, "partition 1 was removed here and added again", "link rollback old")
-	harness.MustContain(t, here.sluice(0, "1 record more", "link rollback old --force"), "scale=ordered does not go back")
+	harness.MustContain(t, here.sluice(0, "gained 1 record", "link rollback old --force"), "scale=ordered does not go back")
 }
 
 func TestARollbackDeletesKeysThoughCompactionIsOffAgain(t *testing.T) {
@@ -218,7 +218,7 @@ func TestARollbackDeletesKeysThoughCompactionIsOffAgain(t *testing.T) {
 	const consume = "kafka-console-consumer --topic table --from-beginning --property print.key=true --max-messages "
 	here.until(consume+"1", "kept")
 	here.tool("topic alter table -c cleanup.policy=delete")
-	here.sluice(0, "2 records more", "link rollback old")
+	here.sluice(0, "gained 2 records", "link rollback old")
 	harness.MustContain(t, old.tool(consume+"3"), "gone\tnull")
 }
 
@@ -233,5 +233,5 @@ func TestARollbackLeavesOutDeletedRecordsOnlyByForce(t *testing.T) {
 	here.sluice(1, "has deleted 2 offsets", "link rollback old --dry-run")
 	here.sluice(1, "has deleted 2 offsets", "link rollback old")
 	here.produce(here.client(), "orders", "still writable")
-	harness.MustContain(t, here.sluice(0, "2 records more", "link rollback old --force"), "the source lacks their records")
+	harness.MustContain(t, here.sluice(0, "gained 2 records", "link rollback old --force"), "the source lacks their records")
 }

@@ -75,7 +75,7 @@ func TestALinkFollowsItsSourceAndIsPromotedAndRolledBack(t *testing.T) {
 	here.commit("billing", "orders", here.produce(early, "orders", "read", "unread"))
 	here.produce(here.client(kgo.ProducerBatchMaxBytes(4<<20)), "later", "a", strings.Repeat("fits compressed ", 1<<16), "b")
 
-	here.sluice(0, "6 records more", "link rollback old")
+	here.sluice(0, "gained 6 records", "link rollback old")
 	old.wantCommitted("billing", "orders", 9)
 	harness.MustContain(t, strings.Join(old.dump("orders", 1), "\n"), `0@7 "new"`, `0@9 "unread"`, "end 10")
 	here.sluice(0, "deleted", "link delete old --delete-topics")

@@ -138,7 +138,7 @@ func (s *Set) Cordon(paths []string) {
 // Drain has all segments moved off d, or ends that. It lasts through a restart.
 func (s *Set) Drain(d *Disk, on bool) error {
 	if d.Main() {
-		return fmt.Errorf("%s has the node's index and state, and cannot be emptied; drain the node instead", d.Path)
+		return fmt.Errorf("%s has the node's index and state, and cannot be emptied; drain the node instead, or even out its disks with sluice cluster balance", d.Path)
 	}
 	if err := d.Failure(); err != nil && on {
 		return err

@@ -1,6 +1,7 @@
 package kafkatools
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -268,7 +269,7 @@ func (k configs) alter(ctx context.Context, name string, add map[string]*string,
 	}
 	for _, r := range answer.Resources {
 		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-			return kafkaclient.Refusal("alter configs of "+name, err, nullable.OrEmpty(r.ErrorMessage))
+			return kafkaclient.Refusal("alter configs of "+cmp.Or(name, "the default"), err, nullable.OrEmpty(r.ErrorMessage))
 		}
 	}
 	return nil

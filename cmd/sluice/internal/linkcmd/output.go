@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -106,6 +107,9 @@ func writeResult(cmd *cobra.Command, form string, r linkapi.LinkResult) (err err
 		}
 	}
 	say(w, "note: ", r.Notes...)
+	if slices.ContainsFunc(slices.Concat(r.Notes, r.Problems), namesKafkaCommand) {
+		say(w, "note: ", "give the commands that are named here this cluster's --bootstrap-server; the default, port 9092, may be the source")
+	}
 	say(w, "lost: ", r.Lost...)
 	say(w, "may repeat: ", r.MayRepeat...)
 	say(w, "unknown: ", r.Unknown...)
@@ -121,6 +125,11 @@ func writeResult(cmd *cobra.Command, form string, r linkapi.LinkResult) (err err
 		say(w, "", r.Summary)
 	}
 	return cmp.Or(err, failedIf(r.Problems))
+}
+
+// namesKafkaCommand reports whether a finding advises a command that goes to a Kafka port, not to --server.
+func namesKafkaCommand(finding string) bool {
+	return strings.Contains(finding, "sluice kafka-configs ") || strings.Contains(finding, "sluice acl ")
 }
 
 // writeGaps says what a failover has skipped in users' topics, beyond their last known ends.

@@ -201,7 +201,7 @@ func (a *rollbackAttempt) act(ctx context.Context) (r linkapi.LinkResult, err er
 	if err := changeMirrors(ctx, a.Session, done, finish); err != nil {
 		return r, fmt.Errorf("%w; run the command again", err)
 	}
-	r.Summary = fmt.Sprintf("the source has %s more and the offsets of %s; %s read-only here", plural.Count(back.Records, "record"), plural.Count(back.Groups, "group"), mirror.Count(done))
+	r.Summary = fmt.Sprintf("the source has gained %s and the offsets of %s; %s read-only here", plural.Count(back.Records, "record"), plural.Count(back.Groups, "group"), mirror.Count(done))
 	if len(a.Problems) > 0 {
 		for _, names := range finding.NameLists(mirror.Names(done)) {
 			a.Note("only these topics have gone back: %s", names)
