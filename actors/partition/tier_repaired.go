@@ -60,7 +60,7 @@ type RepairedLog struct{ TierLog }
 func (l TierLog) Repaired() RepairedLog { return RepairedLog{l} }
 
 // Marked reports that the store may have what a repair has dropped from the log.
-func (l RepairedLog) Marked() bool { return l.ref.p.tier.RepairMarked.Load() }
+func (l RepairedLog) Marked() bool { return l.ref.p.Tier != nil && l.ref.p.tier.RepairMarked.Load() }
 
 // CheckDue reports that the partition waits for nothing but Unmark or Discard.
 func (l RepairedLog) CheckDue() bool {

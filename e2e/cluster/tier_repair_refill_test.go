@@ -1,11 +1,13 @@
 package cluster
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -122,6 +124,51 @@ func TestTierBackupRefillsAStandaloneNodeThatHasLostBadger(t *testing.T) {
 		offset, _ := offsets.Lookup("orders", 0)
 		return offset.At == 2
 	})
+	m.Do("cluster", "health", "--all", "--wait", "60s")
+}
+
+func TestTierPutsBackAGroupsOffsetsBeforeItsConsumersStart(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	store := directoryStore(t)
+	c := store.cluster(t, 1, "--tier-backup")
+	c.StartAll()
+	m := c.Nodes[1]
+	c.Create("orders", 1, 1)
+	c.Create("other", 1, 1)
+	produceEach(t, c, "orders", "read", "unread")
+	var position kadm.Offsets
+	position.Add(kadm.Offset{Topic: "orders", At: 1, LeaderEpoch: -1, Metadata: "damaged"})
+	harness.Must(t, c.Admin().CommitAllOffsets(t.Context(), "billing", position))
+	c.NewClient(kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("other"), kgo.DisableAutoCommit())
+	harness.Until(t, "the group has a member, which the repair keeps", func() bool {
+		groups, _ := c.Admin().DescribeGroups(t.Context(), "billing")
+		return groups["billing"].State == "Stable"
+	})
+	m.Stop()
+	repairWithoutBatches(t, m, "damaged")
+
+	store.down()
+	m.Begin()
+	hasOffset := func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		offsets, err := c.Admin().FetchOffsets(ctx, "billing")
+		offset, _ := offsets.Lookup("orders", 0)
+		if err == nil && offset.At != 1 {
+			t.Fatalf("a consumer is told %+v, want it to wait for offset 1", offsets)
+		}
+		return err == nil
+	}
+	harness.Until(t, "the coordinator runs", func() bool {
+		groups, _ := c.Admin().DescribeGroups(t.Context(), "billing")
+		return groups["billing"].State != ""
+	})
+	if hasOffset() {
+		t.Fatal("the repair has kept the offset")
+	}
+	store.up()
+	harness.Until(t, "the group has its offset", hasOffset)
 	m.Do("cluster", "health", "--all", "--wait", "60s")
 }
 

@@ -1,15 +1,27 @@
 package kafka
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/runtime/internal/coordinated"
+	"github.com/sluicehq/sluice/runtime/internal/tier/metadata"
 )
 
-// fence is the cluster's fence. The node's own clients pass it: they restore and mirror.
+// fromNode reports whether the client is one of the node's own, which restore and mirror.
+func (r *request) fromNode() bool {
+	id := r.client.inProcess
+	return id != nil && id.Node && id.Caller == ""
+}
+
+// fence is the cluster's fence. The node's own clients pass it.
 func (r *request) fence() lineage.Fence {
-	if id := r.client.inProcess; id != nil && id.Node && id.Caller == "" {
+	if r.fromNode() {
 		return lineage.Fence{}
 	}
 	return r.conn.server.cluster.catalog.Controller().Image().Fence()
@@ -18,6 +30,44 @@ func (r *request) fence() lineage.Fence {
 // restoring reports whether the client must wait for records and offsets that are yet to come
 // back. A consumer that saw them missing would reset its position.
 func (r *request) restoring() bool { return r.fence().Kind == lineage.Restoring }
+
+// awaitsOffsets is restoring, and also holds a group whose offsets the tier is yet to put back after a repair.
+func (r *request) awaitsOffsets() bool {
+	if r.fence().Set() || r.fromNode() { // a fenced cluster puts none back
+		return r.restoring()
+	}
+	catalog := r.conn.server.cluster.catalog
+	view := metadata.View{Image: catalog.Controller().Image()}
+	t, exists := view.Topic(coordinated.OffsetsTopic)
+	return exists && slices.ContainsFunc(consumingGroups(r.body), func(group string) bool {
+		log, err := catalog.Partition(partition.ID{Topic: t.Name, Index: int32(broker.Slot(group, len(t.Partitions)))})
+		return err == nil && log.Tier().Repaired().Marked() && view.UsesStore()
+	})
+}
+
+// consumingGroups returns the groups for which a request joins, or learns where to begin.
+func consumingGroups(body kmsg.Request) []string {
+	switch b := body.(type) {
+	case *kmsg.JoinGroupRequest:
+		return []string{b.Group}
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		return []string{b.Group}
+	case *kmsg.ShareGroupHeartbeatRequest:
+		return []string{b.GroupID}
+	case *kmsg.StreamsGroupHeartbeatRequest:
+		return []string{b.Group}
+	case *kmsg.ShareFetchRequest:
+		if b.GroupID != nil {
+			return []string{*b.GroupID}
+		}
+	case *kmsg.OffsetFetchRequest:
+		if b.Version < offsetFetchBatched {
+			return []string{b.Group}
+		}
+		return mapped(b.Groups, func(g kmsg.OffsetFetchRequestGroup) string { return g.Group })
+	}
+	return nil
+}
 
 // fencedError tells a producer the reason for a fence.
 type fencedError struct {
@@ -51,11 +101,11 @@ func (r *request) fenceRefusal() kmsg.Response {
 		}
 	case *kmsg.JoinGroupRequest, *kmsg.ConsumerGroupHeartbeatRequest, *kmsg.ShareGroupHeartbeatRequest,
 		*kmsg.StreamsGroupHeartbeatRequest, *kmsg.OffsetFetchRequest, *kmsg.InitProducerIDRequest:
-		if r.restoring() {
+		if r.awaitsOffsets() {
 			return refusal(body, kerr.CoordinatorLoadInProgress.Code)
 		}
 	case *kmsg.ShareFetchRequest, *kmsg.ShareAcknowledgeRequest:
-		if r.restoring() {
+		if r.awaitsOffsets() {
 			return refusal(body, kerr.ShareSessionNotFound.Code)
 		}
 	case *kmsg.OffsetForLeaderEpochRequest:

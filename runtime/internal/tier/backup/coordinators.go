@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/kafka/txnimport"
 	"github.com/sluicehq/sluice/internal/tierstore"
@@ -97,20 +98,22 @@ func encodeOutcomes(ids []string, before, after outcomes) []byte {
 
 var errGroupsRepaired = errors.New("the groups' offsets that a repair has dropped are not back yet")
 
-// repairedOffsets returns this node's logs of group offsets from which a repair may have dropped some.
-func (e *Env) repairedOffsets(v *metadata.View) (marked []partition.RepairedLog) {
+// repairedOffsets returns this node's logs of group offsets from which a repair may have dropped some, by partition.
+func (e *Env) repairedOffsets(v *metadata.View) map[int]partition.RepairedLog {
+	marked := map[int]partition.RepairedLog{}
 	if t, ok := v.Topic(coordinated.OffsetsTopic); ok {
 		for index := range int32(len(t.Partitions)) {
 			ref, err := e.Cluster.Replicas().Partition(partition.ID{Topic: t.Name, Index: index})
 			if err == nil && ref.Tier().Repaired().Marked() {
-				marked = append(marked, ref.Tier().Repaired())
+				marked[int(index)] = ref.Tier().Repaired()
 			}
 		}
 	}
 	return marked
 }
 
-// refillGroups puts those offsets back from the last restore point. The next point, which would replace them, waits for that.
+// refillGroups puts those offsets back from the last restore point. Their consumers wait for that, as does
+// the next point, which would replace them.
 func (e *Env) refillGroups(ctx context.Context, v *metadata.View) error {
 	marked := e.repairedOffsets(v)
 	if len(marked) == 0 {
@@ -118,7 +121,11 @@ func (e *Env) refillGroups(ctx context.Context, v *metadata.View) error {
 	}
 	stored, err := e.Catalogs.Get(ctx, v.State.Current().ID)
 	if err == nil {
-		err = e.commitMissing(ctx, v, stored.Groups)
+		t, _ := v.Topic(coordinated.OffsetsTopic)
+		err = e.commitMissing(ctx, v, slices.DeleteFunc(stored.Groups, func(g catalog.Group) bool {
+			_, repaired := marked[broker.Slot(g.Name, len(t.Partitions))]
+			return !repaired
+		}))
 	}
 	unusable := errors.Is(err, fs.ErrNotExist) || errors.Is(err, tierstore.ErrDamaged) || errors.Is(err, encryption.ErrKey)
 	if err != nil && !unusable {
@@ -133,7 +140,7 @@ func (e *Env) refillGroups(ctx context.Context, v *metadata.View) error {
 }
 
 // commitMissing gives each group its offsets in the partitions where it has none.
-func (e *Env) commitMissing(ctx context.Context, v *metadata.View, groups []catalog.Group) error {
+func (e *Env) commitMissing(ctx context.Context, v *metadata.View, groups []catalog.Group) (failed error) {
 	ctx, cancel := context.WithTimeout(ctx, coordinatorsTimeout)
 	defer cancel()
 	client, err := e.Client()
@@ -155,12 +162,10 @@ func (e *Env) commitMissing(ctx context.Context, v *metadata.View, groups []cata
 			committed := slices.ContainsFunc(known[g.Name], func(k coordinated.Offset) bool { return k.Topic == o.Topic && k.Partition == o.Partition })
 			return committed || !exists || int(o.Partition) >= len(t.Partitions)
 		})
-		switch err := g.Commit(ctx, client); {
-		case coordinated.HasMembers(err):
-			e.Log.Warn("a repair has dropped offsets of a group, whose consumers have started without them", "group", g.Name, "last_known_offsets", g.Offsets)
-		case err != nil:
-			return fmt.Errorf("group %s: %w", g.Name, err)
+		err := g.Overwrite(ctx, client) // any members are from before the repair, and cannot join again yet
+		if err != nil {
+			failed = fmt.Errorf("group %s: %w", g.Name, err)
 		}
 	}
-	return nil
+	return failed
 }
