@@ -17,6 +17,9 @@ func (id SegmentID) compare(other SegmentID) int {
 	return cmp.Or(cmp.Compare(id.GID, other.GID), cmp.Compare(id.Number, other.Number))
 }
 
+// isGeneration goes by logindex.GenerationSegments, whose package imports this one.
+func (id SegmentID) isGeneration() bool { return id.Number >= 0x8000_0000 }
+
 // Needs is what the main disk's index says of the segments.
 type Needs struct {
 	NextGID uint32              // a log below it that is not in Logs was deleted
@@ -74,6 +77,10 @@ func decide(e evidence) (d decision) {
 	}
 	if len(d.refusal) == 0 && e.contents != nil {
 		d.weigh(e.contents, e.registry)
+		d.weighUndated(e)
+	}
+	if len(d.refusal) > 0 {
+		d.deadFiles, d.deadLinks = nil, nil
 	}
 	return d
 }
@@ -132,9 +139,6 @@ func (d *decision) weigh(c *contents, r registry) {
 	}
 	d.weighFiles(c, r, whole)
 	d.weighLinks(c, r, whole)
-	if len(d.refusal) > 0 {
-		d.deadFiles, d.deadLinks = nil, nil
-	}
 }
 
 // eachNeed calls fn for each segment that the log gid needs, with the size that it must have.
@@ -173,6 +177,37 @@ func (d *decision) weighFiles(c *contents, r registry, whole map[uint32]bool) {
 			d.refusal = append(d.refusal, olderMain(disk.Path))
 		}
 	}
+}
+
+// weighUndated judges the disks on which an earlier release has recorded no transaction. A pack or a
+// generation that follows all those of its log may be the only sign that the main disk is older.
+func (d *decision) weighUndated(e evidence) {
+	for _, f := range e.found {
+		if f.sequence > 0 || f.marker.Registry != e.registry.ID {
+			continue
+		}
+		newer := func(file Link) bool {
+			id := SegmentID{file.GID, file.Segment}
+			return file.Disk == f.marker.Number && e.contents.files[file.Disk][id] > 0 && e.contents.followsItsKind(id)
+		}
+		if slices.ContainsFunc(d.deadFiles, newer) {
+			d.refusal = append(d.refusal, olderMain(f.path))
+		}
+	}
+}
+
+// followsItsKind reports whether id is a pack or a generation of a live log that names neither it nor a later one.
+func (c *contents) followsItsKind(id SegmentID) bool {
+	log, live := c.Logs[id.GID]
+	if !live || id.Number < log.TailEnd {
+		return false
+	}
+	for other := range c.names {
+		if other.GID == id.GID && other.Number >= id.Number && other.isGeneration() == id.isGeneration() {
+			return false
+		}
+	}
+	return true
 }
 
 // weighLinks finds the links that lead nowhere, and that nothing needs. A copy in two passes leaves them.

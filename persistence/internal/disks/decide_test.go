@@ -58,6 +58,8 @@ func TestAStartUsesAndDeletesOnlyWhatAllDisksAgreeOn(t *testing.T) {
 	unlisted := func(owner string) change {
 		return func(e *evidence) { e.registry, e.owner, e.contents = registry{}, owner, nil }
 	}
+	undated := func(e *evidence) { e.found[1].sequence = 0 }
+	const pack, generation = 0x5000_0001, 0x8000_0001
 	const olderThanB = "older than the data disk b"
 	for name, c := range map[string]struct {
 		changes []change
@@ -83,6 +85,11 @@ func TestAStartUsesAndDeletesOnlyWhatAllDisksAgreeOn(t *testing.T) {
 		"a longer second copy":     {[]change{file(2, 1, 2, 51)}, ""},
 		"the only copy that is on": {[]change{file(2, 1, 2, 50), unlistable}, ""},
 		"an index with damage":     {[]change{file(1, 1, 1, 5), func(e *evidence) { e.contents.Logs[1] = LogNeeds{Unknown: true} }}, ""},
+
+		"a later pack of an earlier release": {[]change{undated, file(2, 1, pack, 5), link(1, generation), file(1, 1, generation, 5)}, olderThanB},
+		"a later generation of that":         {[]change{undated, file(2, 1, generation, 5)}, olderThanB},
+		"an earlier pack of that":            {[]change{undated, file(2, 1, pack, 5), link(1, pack+1), file(1, 1, pack+1, 5)}, fmt.Sprintf("delete 1-%d on 2", pack)},
+		"the last pack of this release":      {[]change{file(2, 1, pack, 5)}, fmt.Sprintf("delete 1-%d on 2", pack)},
 
 		"a missing file":           {[]change{lostFile, file(1, 2, 1, 5), file(2, 1, 1, 5)}, "disk 1 offline"},
 		"a short file":             {[]change{file(1, 1, 2, 49)}, "disk 1 offline"},
