@@ -198,7 +198,7 @@ func (a *Actor) load(r read) {
 	now := a.now()
 	gapEnd := lastGapEnd(a.Log)
 	for key, s := range r.values {
-		if err := a.logic.load([]byte(key), s, s.at < gapEnd); err != nil { // it would be no better the next time
+		if err := a.logic.load([]byte(key), s, gapEnd); err != nil { // it would be no better the next time
 			a.Logger.Error("transaction coordinator skips a record that it cannot decode", "partition", a.Log.ID().String(), "key", fmt.Sprintf("%q", key), "err", err)
 		}
 	}

@@ -27,6 +27,7 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/producers"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/period"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // Config is what an operator may set.
@@ -77,6 +78,8 @@ type transaction struct {
 	notTill int64  // the next own write, after a failed one
 	waiting []waiting
 	stale   bool // value precedes an offset gap, so later ones may be lost
+	// lostEpochs: no producer was initialized since an offset gap, so partitions may know later epochs.
+	lostEpochs bool
 
 	at   int64 // in the timers: when something is to be done
 	slot int   // in the timers; -1: nothing is
@@ -167,9 +170,9 @@ func (c *Coordinator) put(o Output) { c.out = append(c.out, o) }
 
 // Load takes up a record of the log. A damaged one is an error: nobody can tell
 // what it said.
-func (c *Coordinator) Load(key, val []byte) error { return c.load(key, stored{value: val}, false) }
+func (c *Coordinator) Load(key, val []byte) error { return c.load(key, stored{value: val}, 0) }
 
-func (c *Coordinator) load(key []byte, s stored, stale bool) error {
+func (c *Coordinator) load(key []byte, s stored, gapEnd record.Offset) error {
 	id, known, err := decodeKey(key)
 	if err != nil || !known {
 		return err
@@ -186,7 +189,7 @@ func (c *Coordinator) load(key []byte, s stored, stale bool) error {
 		v.history.decided = v.updated
 	}
 	s.aborts.complete(&v)
-	c.txns[id] = &transaction{id: id, value: v.later(-c.ahead), stale: stale, slot: -1}
+	c.txns[id] = &transaction{id: id, value: v.later(-c.ahead), stale: s.at < gapEnd, lostEpochs: s.initAt < gapEnd, slot: -1}
 	return nil
 }
 
@@ -311,6 +314,7 @@ func (c *Coordinator) Written(now int64, id string, code int16) {
 	} else {
 		t.value, t.tries, t.notTill = p.next, 0, 0
 		t.marks, t.stale = nil, false
+		t.lostEpochs = t.lostEpochs && t.state != Empty
 	}
 	if p.reply != nil {
 		p.reply(&t.value, code)

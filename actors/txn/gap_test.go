@@ -24,16 +24,18 @@ func TestACommitAfterAPowerCutCoversNoOtherTransaction(t *testing.T) {
 		steps   string
 		aborted int
 	}{
-		"the abort is lost":               {"write P abort write cut commit", 1},
-		"the abort is lost, with bumps":   {"bumps write P abort write cut commit", 1},
-		"the coordinator lost it too":     {"write P C abort cut refused", 1},
-		"records are lost, with bumps":    {"bumps write P C write cut refused", 1},
-		"an earlier commit is sent again": {"write commit+C write P abort cut", 1},
-		"only the coordinator has a gap":  {"write commit+C write cut", 1},
-		"its own commit is sent again":    {"write abort write commit write P commit+C cut", 1},
-		"it is still open":                {"write abort write P cut commit", 1},
-		"it is still open, with bumps":    {"bumps write P cut commit", 0},
-		"a commit is lost":                {"write P commit write cut commit", 0},
+		"the abort is lost":                      {"write P abort write cut commit", 1},
+		"the abort is lost, with bumps":          {"bumps write P abort write cut commit", 1},
+		"the coordinator lost it too":            {"write P C abort cut refused", 1},
+		"records are lost, with bumps":           {"bumps write P C write cut refused", 1},
+		"an earlier commit is sent again":        {"write commit+C write P abort cut", 1},
+		"only the coordinator has a gap":         {"write commit+C write cut", 1},
+		"its own commit is sent again":           {"write abort write commit write P commit+C cut", 1},
+		"it is still open":                       {"write abort write P cut commit", 1},
+		"it is still open, with bumps":           {"bumps write P cut commit", 0},
+		"an epoch is lost":                       {"C init write commit cut init write commit", 0},
+		"an epoch is lost, and an abort written": {"write C abort init init write commit cut cut init write commit", 1},
+		"a commit is lost":                       {"write P commit write cut commit", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := &powerCut{t: t, dataDir: t.TempDir(), coordinatorDir: t.TempDir(), version: 3}
@@ -67,6 +69,9 @@ func (s *powerCut) do(step string) {
 	switch step {
 	case "bumps":
 		s.version = 5
+	case "init":
+		s.producer, s.epoch = s.coordinator.init("a")
+		s.sequence = 0
 	case "write":
 		s.write()
 	case "commit", "abort", "refused":
@@ -114,10 +119,11 @@ func (s *powerCut) write() {
 	binary.BigEndian.PutUint32(b[atSequence:], s.sequence)
 	binary.BigEndian.PutUint32(b[atCRC:], crc32.Checksum(b[atAttributes:], crc32.MakeTable(crc32.Castagnoli)))
 	s.sequence++
-	done := make(chan error, 1)
-	s.data.parts[firstOrders].Append(partition.Append{Batch: b, LeaderEpoch: -1, Done: func(a partition.Appended) { done <- a.Err }})
-	if err := <-done; err != nil {
-		s.t.Fatal(err)
+	log, done := s.data.parts[firstOrders], make(chan partition.Appended, 1)
+	end := log.LogEnd()
+	log.Append(partition.Append{Batch: b, LeaderEpoch: -1, Done: func(a partition.Appended) { done <- a }})
+	if a := <-done; a.Err != nil || a.Base < end {
+		s.t.Fatalf("a new batch is acknowledged at %d, %v; want it written from %d on", a.Base, a.Err, end)
 	}
 }
 

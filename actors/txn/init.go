@@ -108,6 +108,10 @@ func (t *transaction) mayInit(m *kmsg.InitProducerIDRequest) bool {
 // restoreJump is the least distance between producer ids from before and after a restore.
 const restoreJump = 1_000_000
 
+// lostEpochsJump is how many epochs a new producer skips after a gap in the log. With one that was
+// given out before, its first batches could pass for duplicates, and be acknowledged but not written.
+const lostEpochsJump = 1000
+
 // bump gives out the next epoch, or a new id after the last one. A producer that
 // names its epoch goes on after an error (KIP-360); when that epoch is the one
 // before ours, it asks again because it never had our answer.
@@ -127,6 +131,10 @@ func (c *Coordinator) bump(now int64, q *Request, m *kmsg.InitProducerIDRequest,
 			renewed = id
 		}
 	}
+	used := t.epoch
+	if !known && t.lostEpochs {
+		used = int16(min(int(used)+lostEpochsJump, epochEnd))
+	}
 	switch {
 	case renewed != t.producer:
 		next.previous, next.producer, next.epoch, next.last = noProducer, renewed, 0, noEpoch
@@ -135,14 +143,14 @@ func (c *Coordinator) bump(now int64, q *Request, m *kmsg.InitProducerIDRequest,
 	case known && !again && m.ProducerEpoch != t.epoch:
 		c.refuse(q, kerr.ProducerFenced.Code)
 		return
-	case exhausted(t.epoch):
+	case exhausted(used):
 		id, ok := c.newID(q)
 		if !ok {
 			return
 		}
 		next.previous, next.producer, next.epoch, next.last = t.producer, id, 0, m.ProducerEpoch
 	default:
-		next.epoch, next.last = t.epoch+1, noEpoch
+		next.epoch, next.last = used+1, noEpoch
 		if known {
 			next.last = t.epoch
 		}

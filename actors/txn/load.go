@@ -12,9 +12,11 @@ import (
 
 // stored is a value in the log.
 type stored struct {
-	value  []byte
-	at     record.Offset
-	aborts earlierAborts // of its key
+	value []byte
+	at    record.Offset
+	// These are of its key.
+	aborts earlierAborts
+	initAt record.Offset // of the last value that gave a producer its epoch; 0 if that is compacted away
 }
 
 // lastGapEnd is the offset below which the log may have lost records; 0: nowhere.
@@ -61,9 +63,13 @@ func take(values map[string]stored, b record.Batch) error {
 		if r.Value() == nil {
 			delete(values, string(r.Key()))
 		} else {
-			aborts := values[string(r.Key())].aborts
-			aborts.note(r.Value())
-			values[string(r.Key())] = stored{append([]byte(nil), r.Value()...), at, aborts}
+			s := values[string(r.Key())]
+			s.value, s.at = append([]byte(nil), r.Value()...), at
+			s.aborts.note(s.value)
+			if len(s.value) > stateAt && State(s.value[stateAt]) == Empty {
+				s.initAt = at
+			}
+			values[string(r.Key())] = s
 		}
 	})
 }

@@ -31,7 +31,7 @@ func TestAnEarlierReleasesCommitKeepsItsTime(t *testing.T) {
 	const decided = 5000
 	v := value{producer: 1, previous: noProducer, next: noProducer, state: PrepareCommit, updated: decided, partitions: []Partition{{Topic: "a"}}}
 	c := NewCoordinator(DefaultConfig)
-	if err := c.load(encodeKey("id"), stored{value: v.encode()}, true); err != nil {
+	if err := c.load(encodeKey("id"), stored{value: v.encode()}, 1); err != nil {
 		t.Fatal(err)
 	}
 	c.Loaded(2 * decided)
@@ -52,7 +52,7 @@ func TestACommitNamesTheAbortsOfAnEarlierRelease(t *testing.T) {
 		s.aborts.note(s.value)
 	}
 	c := NewCoordinator(DefaultConfig)
-	if err := c.load(encodeKey("id"), s, false); err != nil {
+	if err := c.load(encodeKey("id"), s, 0); err != nil {
 		t.Fatal(err)
 	}
 	c.Loaded(100)
