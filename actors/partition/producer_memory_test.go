@@ -2,6 +2,7 @@ package partition_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -54,4 +55,25 @@ func TestWithoutMemoryNewProducersAreRefusedAndNoneIsForgotten(t *testing.T) {
 		n.close()
 		<-time.After(time.Minute) // the actor system's timers end
 	})
+}
+
+func TestNoBatchOvertakesARefusedFirstOne(t *testing.T) {
+	r := newNode(t, t.TempDir(), func(o *persistence.Options) { o.SkipChild = true }).start(orders)
+	for producer, first := range []int32{0, 40} { // a new one, and one from another cluster
+		send := func(value string, epoch int16, sequence int32) error {
+			return produce(t, r, by(batch(value), int64(producer), epoch, sequence)).Err
+		}
+		if err := send(strings.Repeat("x", r.Config().MaxMessageBytes), 0, first); !errors.Is(err, partition.ErrTooLarge) {
+			t.Fatalf("the first batch gets %v", err)
+		}
+		for _, behind := range []int32{1, 2, 1} {
+			if err := send("behind", 0, first+behind); !errors.Is(err, partition.ErrOutOfOrder) {
+				t.Errorf("sequence %d gets %v after %d was refused, want it out of order", first+behind, err, first)
+			}
+		}
+		if err := errors.Join(send("first", 0, first), send("second", 0, first+1), send("bumped", 1, 0)); err != nil {
+			t.Errorf("in order, the batches get %v", err)
+		}
+	}
+	mustProduce(t, r, by(batch("none of this producer's was refused"), 9, 0, 40))
 }

@@ -173,6 +173,9 @@ func (s *shared) answer(a *pending, base record.Offset) {
 
 // refuse ends an append that was not appended.
 func (s *shared) refuse(a *pending, err error) {
+	if a.Origin == Client {
+		s.producers.Refused(a.Batch)
+	}
 	a.finish(Appended{Base: -1, LogAppendTime: -1, LogStart: record.Offset(s.logStart.Load()), Err: fmt.Errorf("append to %s: %w", s.id, err)})
 }
 

@@ -34,6 +34,7 @@ type conn struct {
 	large    <-chan struct{}
 	body     frameReader
 	writable writableTopics
+	retries  awaitedRetries
 	// session is nil on a listener without SASL.
 	session *session
 	// zeroCopy and deepQueue are nil where records are copied to the socket.

@@ -90,7 +90,12 @@ func (p *produce) handOver() {
 		}
 	}
 	for _, w := range p.writes {
-		if err := p.prepare(&w, flush); err != nil {
+		err := p.prepare(&w, flush)
+		if p.overtakes(&w, err) {
+			p.request.conn.fail(errOvertaking)
+			err = errOvertaking
+		}
+		if err != nil {
 			w.Done(refused(err))
 			continue
 		}
@@ -233,6 +238,7 @@ func (p *produce) topic(w *walker) {
 			err = kerr.InvalidRecord
 		}
 		if err != nil {
+			p.noteRefused(t, part.index, batch, err)
 			part.answer = refused(err)
 			continue
 		}

@@ -61,6 +61,9 @@ func (c *Checker) Check(b record.Batch, o partitionlog.Origin, g partitionlog.Gu
 		if err := c.Table.admitProducer(b, now); err != nil {
 			return NoRepeat, err
 		}
+		if err := c.Table.checkOvertaking(b); err != nil {
+			return NoRepeat, err
+		}
 	}
 	c.Table.State.Propose(base, b, now)
 	return NoRepeat, nil

@@ -29,6 +29,8 @@ type Table struct {
 	Mu     sync.RWMutex
 	State  *partitionlog.State
 	memory memory
+
+	refusals refusals
 }
 
 // Proposed takes note of a batch that is in the log, and not known to be
@@ -86,6 +88,7 @@ func (t *Table) Expire(now int64, after time.Duration) {
 	t.Mu.Lock()
 	defer t.Mu.Unlock()
 	period.ProducerExpiry.FiredIf(t.State.Expire(now, after) > 0)
+	t.refusals.expire()
 	t.Account()
 }
 

@@ -1,0 +1,52 @@
+package kafka
+
+import (
+	"encoding/binary"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
+)
+
+func TestNoBatchOvertakesOneThatTheGatewayHasRefused(t *testing.T) {
+	w := startWhole(t)
+	id := w.topic("orders", 1)
+	request := func(producer uint64, sequence uint32, crcFlip byte) kmsg.Request {
+		b := batchOf("order")
+		binary.BigEndian.PutUint64(b[43:], producer)
+		binary.BigEndian.PutUint16(b[51:], 0)
+		binary.BigEndian.PutUint32(b[53:], sequence)
+		b = sealed(b)
+		b[len(b)-1] ^= crcFlip
+		return produceRequest("orders", id, 0, b)
+	}
+	want := func(c *asker, version int16, req kmsg.Request, code int16) {
+		t.Helper()
+		if p := on[*kmsg.ProduceResponse](c, version, req).Topics[0].Partitions[0]; p.ErrorCode != code {
+			t.Fatalf("v%d: the answer is %+v, want the code %d", version, p, code)
+		}
+	}
+	fence := func(kind lineage.FenceKind) {
+		if err := w.o.Broker.Controller().SetFence(t.Context(), lineage.Fence{Kind: kind}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, version := range []int16{12, 13} {
+		producer, hasty, orderly, corrupt := uint64(version), w.client(), w.client(), w.client()
+		want(corrupt, version, request(producer, 40, 1), kerr.CorruptMessage.Code)
+		fence(lineage.Restoring)
+		for _, c := range []*asker{hasty, orderly} {
+			want(c, version, request(producer, 40, 0), kerr.NotEnoughReplicas.Code)
+			want(c, version, request(producer, 41, 0), kerr.NotEnoughReplicas.Code)
+		}
+		fence("")
+		for _, c := range []*asker{hasty, corrupt} {
+			c.write(version, request(producer, 41, 0))
+			c.wantClosed()
+		}
+		want(orderly, version, request(producer, 40, 0), 0)
+		want(orderly, version, request(producer, 41, 0), 0)
+	}
+}
