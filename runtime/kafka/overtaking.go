@@ -1,7 +1,8 @@
 package kafka
 
 import (
-	"errors"
+	"fmt"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -11,17 +12,15 @@ import (
 
 // A partition lets an unknown producer begin at any sequence, and does not hear of the batches that
 // the gateway refuses. So the batch that was sent behind a refused one could take its place, and
-// librdkafka takes its acknowledgement for that of both. Its connection is closed instead: whatever
-// the partition has, the client then sends its batches again in order.
-
-var errOvertaking = errors.New("an idempotent producer's batch would overtake a refused one; the client sends both again")
+// librdkafka takes its acknowledgement for that of both. It gets the same retriable error instead,
+// and the client sends both again in order.
 
 // retriesMax bounds the retries that one connection awaits.
 const retriesMax = 4096
 
-// awaitedRetries has the earliest batch that a connection's producers have to send again to each
-// partition. It belongs to the reader.
-type awaitedRetries map[retryKey]retryStart
+// awaitedRetries has the producers whose last batch for a partition was refused on this connection,
+// and will be sent again. It belongs to the reader.
+type awaitedRetries map[retryKey]lastRefusal
 
 // retryKey has either the name of a topic or its id, as the request does: this node may not know the other yet.
 type retryKey struct {
@@ -31,9 +30,10 @@ type retryKey struct {
 	producer  int64
 }
 
-type retryStart struct {
-	epoch    int16
-	sequence int32
+type lastRefusal struct {
+	epoch int16
+	next  int32 // the sequence that follows it
+	code  int16
 }
 
 // noteRefused takes a batch that walk has refused.
@@ -41,14 +41,14 @@ func (p *produce) noteRefused(t producedTopic, index int32, b record.Batch, refu
 	if p.request.version >= 13 {
 		t.name = ""
 	}
-	p.request.conn.retries.step(retryKey{topic: t.name, topicID: t.id, partition: index}, b, refusal)
+	_ = p.request.conn.retries.step(retryKey{topic: t.name, topicID: t.id, partition: index}, b, refusal) // it is refused anyway
 }
 
-// overtakes is step for a batch that prepare has judged.
-func (p *produce) overtakes(w *producer.Write, refusal error) bool {
+// keepOrder is step for a batch that prepare has judged.
+func (p *produce) keepOrder(w *producer.Write, refusal error) error {
 	retries := &p.request.conn.retries
 	if refusal == nil && len(*retries) == 0 {
-		return false
+		return nil
 	}
 	key := retryKey{topic: w.ID.Topic, partition: w.ID.Index}
 	t, exists := p.handler.image().Topic(key.topic)
@@ -58,23 +58,28 @@ func (p *produce) overtakes(w *producer.Write, refusal error) bool {
 	return retries.step(key, w.Batch, refusal)
 }
 
-// step takes the gateway's verdict on a batch, and reports whether that would overtake a refused one.
+// step takes the gateway's refusal of a batch, or nil, and returns the final one. Any batch but the
+// next ends the wait: it is the retry, or another leader has taken that.
 // A transaction needs no such care, since it must begin with sequence 0.
-func (a *awaitedRetries) step(key retryKey, b record.Batch, refusal error) (overtakes bool) {
+func (a *awaitedRetries) step(key retryKey, b record.Batch, refusal error) error {
 	if len(b) < record.HeaderSize || b.ProducerID() < 0 || b.Transactional() {
-		return false
+		return refusal
 	}
 	key.producer = b.ProducerID()
-	first, awaited := (*a)[key]
-	if awaited && first.epoch == b.ProducerEpoch() && first.sequence < b.BaseSequence() {
-		return refusal == nil
-	}
+	code := codeOf(refusal)
+	last, awaited := (*a)[key]
 	delete(*a, key)
-	if kerr.IsRetriable(kerr.ErrorForCode(codeOf(refusal))) && len(*a) < retriesMax {
+	if awaited && last.epoch == b.ProducerEpoch() && last.next == b.BaseSequence() {
+		code = last.code
+		if refusal == nil {
+			refusal = fmt.Errorf("%w: the batch before this one was refused; send both again", kerr.ErrorForCode(code))
+		}
+	}
+	if kerr.IsRetriable(kerr.ErrorForCode(code)) && len(*a) < retriesMax {
 		if *a == nil {
 			*a = awaitedRetries{}
 		}
-		(*a)[key] = retryStart{b.ProducerEpoch(), b.BaseSequence()}
+		(*a)[key] = lastRefusal{b.ProducerEpoch(), (b.BaseSequence() + int32(b.Count())) & math.MaxInt32, code}
 	}
-	return false
+	return refusal
 }

@@ -42,11 +42,13 @@ func TestNoBatchOvertakesOneThatTheGatewayHasRefused(t *testing.T) {
 			want(c, version, request(producer, 41, 0), kerr.NotEnoughReplicas.Code)
 		}
 		fence("")
-		for _, c := range []*asker{hasty, corrupt} {
-			c.write(version, request(producer, 41, 0))
-			c.wantClosed()
-		}
+		want(corrupt, version, request(producer, 41, 0), kerr.CorruptMessage.Code)
+		want(hasty, version, request(producer, 42, 0), kerr.NotEnoughReplicas.Code)
+		want(hasty, version, request(producer, 43, 0), kerr.NotEnoughReplicas.Code)
 		want(orderly, version, request(producer, 40, 0), 0)
 		want(orderly, version, request(producer, 41, 0), 0)
+		// The retries went another way, as they do while another node leads.
+		want(hasty, version, request(producer, 42, 0), 0)
+		want(hasty, version, request(producer, 43, 0), 0)
 	}
 }

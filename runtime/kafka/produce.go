@@ -90,11 +90,7 @@ func (p *produce) handOver() {
 		}
 	}
 	for _, w := range p.writes {
-		err := p.prepare(&w, flush)
-		if p.overtakes(&w, err) {
-			p.request.conn.fail(errOvertaking)
-			err = errOvertaking
-		}
+		err := p.keepOrder(&w, p.prepare(&w, flush))
 		if err != nil {
 			w.Done(refused(err))
 			continue
