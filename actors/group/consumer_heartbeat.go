@@ -150,7 +150,7 @@ func (c *consumer) current(m *consumerMember, b *kmsg.ConsumerGroupHeartbeatRequ
 		return refused(kerr.UnknownMemberID, "Member %s does not use the consumer protocol.", b.MemberID)
 	case b.MemberEpoch > m.Epoch:
 		return refused(kerr.FencedMemberEpoch, "The consumer group member has a greater member epoch (%d) than the one known by the group coordinator (%d). The member must abandon all its partitions and rejoin.", b.MemberEpoch, m.Epoch)
-	case b.MemberEpoch < m.Epoch && (b.MemberEpoch != m.Previous || b.Topics == nil || !ownedSet(b.Topics).within(m.Assigned)):
+	case b.MemberEpoch < m.Epoch && (b.MemberEpoch != m.Previous || b.Topics == nil || !ownedSet(b.Topics).minus(m.Revoking).within(m.Assigned)):
 		return refused(kerr.FencedMemberEpoch, "The consumer group member has a smaller member epoch (%d) than the one known by the group coordinator (%d). The member must abandon all its partitions and rejoin.", b.MemberEpoch, m.Epoch)
 	}
 	return nil

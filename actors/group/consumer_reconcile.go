@@ -106,6 +106,11 @@ func (c *consumer) advance(m *consumerMember, told bool, owned partitionSet) {
 		return !held
 	})
 	if len(revoking) > 0 && (!told || owned.meets(revoking)) {
+		if m.State == unrevoked && m.Epoch < c.targetEpoch {
+			// What it has just given up is free, so its late commits of that must be fenced.
+			m.Since = m.Since.keeping(m.Assigned, m.Epoch, m.Epoch+1)
+			m.Previous, m.Epoch = m.Epoch, m.Epoch+1
+		}
 		m.Assigned, m.Revoking, m.State = keep, revoking, unrevoked
 		c.s.after(int64(m.Rebalance), revokeTimer, c.g, m.ID)
 		c.hold(m, true)

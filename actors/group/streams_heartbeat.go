@@ -191,7 +191,7 @@ func (h streamsBeat) staticMember() *streamsMember {
 func (h streamsBeat) owned(m *streamsMember) (streams.Assignment, *refusal) {
 	owned, err := h.c.topology.Owned(h.b)
 	epoch := h.b.MemberEpoch
-	lostResponse := epoch == m.Previous && epoch < m.Epoch && owned != nil && owned.Within(m.Assigned)
+	lostResponse := epoch == m.Previous && epoch < m.Epoch && owned != nil && m.Covers(owned)
 	if epoch != joining && epoch != m.Epoch && !lostResponse {
 		return nil, refused(kerr.FencedMemberEpoch, "The member has epoch %d, and the group coordinator knows it at %d. It must abandon all its tasks and rejoin.", epoch, m.Epoch)
 	}

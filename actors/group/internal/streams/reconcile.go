@@ -26,6 +26,16 @@ func (p Progress) Equal(other Progress) bool {
 	return p.Epoch == other.Epoch && maps.Equal(p.Assigned, other.Assigned) && maps.Equal(p.Revoking, other.Revoking)
 }
 
+// Covers reports whether the member may still have all of owned.
+func (p Progress) Covers(owned Assignment) bool {
+	for task, role := range owned {
+		if max(p.Assigned[task], p.Revoking[task]) < role {
+			return false
+		}
+	}
+	return true
+}
+
 // ActiveSince reports whether the member has run a task without a break since an epoch.
 func (p Progress) ActiveSince(task Task, epoch int32) bool {
 	since, active := p.Since[task]
@@ -85,6 +95,9 @@ func (h Holders) Reconcile(process string, p Progress, target Assignment, epoch 
 		if p.Epoch != epoch {
 			next.Previous, next.Epoch = p.Epoch, epoch
 		}
+	} else if len(p.Revoking) > 0 && p.Epoch < epoch {
+		// What it has just given up is free, so its late commits of that must be fenced.
+		next.Previous, next.Epoch = p.Epoch, p.Epoch+1
 	}
 	for _, task := range append(next.Assigned.Tasks(Active), next.Revoking.Tasks(Active)...) {
 		next.Since[task] = epoch

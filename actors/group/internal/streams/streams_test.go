@@ -207,3 +207,18 @@ func BenchmarkAssignTheLargestTopology(b *testing.B) {
 		Assign(topology, Layout{Tasks: []int32{0, MaxTasks}}, members, 2)
 	}
 }
+
+func TestAMemberThatGivesUpTasksTwiceInARowGetsANewEpoch(t *testing.T) {
+	kept, second, first := Task{Partition: 0}, Task{Partition: 1}, Task{Partition: 2}
+	all, two := Assignment{kept: Active, second: Active, first: Active}, Assignment{kept: Active, second: Active}
+	h := NewHolders()
+	p := h.Reconcile("p", Progress{}, all, 1, Assignment{})
+	p = h.Reconcile("p", p, two, 2, all)
+	p = h.Reconcile("p", p, Assignment{kept: Active}, 3, two)
+	if p.Epoch != 2 || p.Previous != 1 || p.ActiveSince(first, 1) || !p.ActiveSince(second, 1) {
+		t.Errorf("got %+v, want epoch 2, and epoch 1 to count only for what it still has", p)
+	}
+	if !p.Covers(two) || p.Covers(all) {
+		t.Errorf("%+v must cover what it has yet to give up, and no more", p)
+	}
+}

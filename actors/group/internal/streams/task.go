@@ -54,16 +54,6 @@ func (a Assignment) Tasks(role Role) (tasks []Task) {
 	return tasks
 }
 
-// Within reports whether a member that has a needs to give up nothing for other.
-func (a Assignment) Within(other Assignment) bool {
-	for task, role := range a {
-		if other[task] < role {
-			return false
-		}
-	}
-	return true
-}
-
 // Owned returns the tasks that a heartbeat reports, or nil if it has no report.
 func (t Topology) Owned(b *kmsg.StreamsGroupHeartbeatRequest) (Assignment, error) {
 	if b.ActiveTasks == nil {
