@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
@@ -34,22 +35,48 @@ func (g *Progress) AwaitTopics(ctx context.Context, names ...string) error {
 	return g.awaitTopics(ctx, names, nil)
 }
 
+// servingWait bounds the wait for elected leaders to serve. Followers know a leader from its first
+// message, but it refuses clients until it has committed an entry.
+const servingWait = 2 * time.Second
+
 // awaitTopics is AwaitTopics without the partitions that skip, if not nil, names.
 func (g *Progress) awaitTopics(ctx context.Context, names []string, skip func(*controller.Image, *controller.Partition) bool) error {
+	if err := g.awaitPartitions(ctx, names, func(image *controller.Image, id partition.ID, p *controller.Partition) bool {
+		_, _, ok := g.leaders.Leader(id)
+		return ok || g.leaders.QuorumOffline(id) || skip != nil && skip(image, p)
+	}); err != nil {
+		return err
+	}
+	epoch := int64(g.catalog.image().Epoch)
+	if err := g.advanced.Until(ctx, func() bool { return g.applied.Load() >= epoch }); err != nil {
+		return err
+	}
+	soon, cancel := context.WithTimeout(ctx, servingWait)
+	defer cancel()
+	_ = g.awaitPartitions(soon, names, func(_ *controller.Image, id partition.ID, _ *controller.Partition) bool { // most clients retry
+		_, _, inSync, ok := g.leaders.Leadership(id)
+		return !ok || inSync != nil // only a leader that serves announces its ISR
+	})
+	return nil
+}
+
+// partitionTest says whether a partition need not be waited for.
+type partitionTest func(*controller.Image, partition.ID, *controller.Partition) bool
+
+func (g *Progress) awaitPartitions(ctx context.Context, names []string, ready partitionTest) error {
 	from, waits := 0, ""
 	if err := g.leaders.news.Until(ctx, func() bool {
-		waits = g.waitsFor(&names, &from, skip)
+		waits = g.waitsFor(&names, &from, ready)
 		return waits == ""
 	}); err != nil {
 		return fmt.Errorf("%s: %w", waits, err)
 	}
-	epoch := int64(g.catalog.image().Epoch)
-	return g.advanced.Until(ctx, func() bool { return g.applied.Load() >= epoch })
+	return nil
 }
 
 // waitsFor is what is missing of topics, "" when nothing is. It moves names and from, an
-// index in the first of them, past the partitions that have a leader.
-func (g *Progress) waitsFor(names *[]string, from *int, skip func(*controller.Image, *controller.Partition) bool) string {
+// index in the first of them, past the partitions that are ready.
+func (g *Progress) waitsFor(names *[]string, from *int, ready partitionTest) string {
 	image := g.catalog.image()
 	for ; len(*names) > 0; *names, *from = (*names)[1:], 0 {
 		t, ok := image.Topic((*names)[0])
@@ -58,7 +85,7 @@ func (g *Progress) waitsFor(names *[]string, from *int, skip func(*controller.Im
 		}
 		for ; *from < len(t.Partitions); *from++ {
 			id := partition.ID{Topic: t.Name, Index: int32(*from)}
-			if _, _, ok := g.leaders.Leader(id); !ok && !g.leaders.QuorumOffline(id) && (skip == nil || !skip(image, &t.Partitions[*from])) {
+			if !ready(image, id, &t.Partitions[*from]) {
 				return "partition " + id.String()
 			}
 		}

@@ -97,10 +97,11 @@ func (l *Leaders) note(at place, is leading) (news bool) {
 		return false
 	case known && is.epoch == was.epoch && (is.node == 0 || is.node == was.node):
 		if is.node == was.node && is.inSync != nil {
+			news = was.inSync == nil // it has begun to serve
 			was.inSync = is.inSync
 			l.known[at] = was
 		}
-		return false
+		return news
 	}
 	l.known[at] = is
 	return true

@@ -16,7 +16,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/goleak"
 
 	sinkapi "github.com/sluicehq/sluice/actors/sink/api"
@@ -195,6 +197,31 @@ func TestSluicetestServesQuietlyAndLeavesNothing(t *testing.T) {
 				t.Errorf("got output:\n%s", r.output)
 			}
 		})
+	}
+}
+
+// Some clients, such as kafka-go's Conn, do not retry.
+func TestTheLeaderOfAnAutoCreatedTopicServesItsFirstRequest(t *testing.T) {
+	tier.Medium(t)
+	c := sluicetest.Start(t, sluicetest.Brokers(3))
+	client := newKafkaClient(t, kgo.SeedBrokers(c.Addrs()...))
+	defer client.Close()
+	for i := range 40 {
+		topic := fmt.Sprint("new", i)
+		create := kmsg.NewPtrMetadataRequest()
+		create.AllowAutoTopicCreation, create.Topics = true, []kmsg.MetadataRequestTopic{{Topic: &topic}}
+		described, err := create.RequestWith(t.Context(), client.SeedBrokers()[0])
+		must(t, err)
+		must(t, kerr.ErrorForCode(described.Topics[0].ErrorCode))
+		leader := described.Topics[0].Partitions[0].Leader
+
+		list := kmsg.NewPtrListOffsetsRequest()
+		list.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: -1}}}}
+		listed, err := list.RequestWith(t.Context(), client.SeedBrokers()[leader-1])
+		must(t, err)
+		if code := listed.Topics[0].Partitions[0].ErrorCode; code != 0 {
+			t.Errorf("Metadata names broker %d as the leader of %s, which answers %v", leader, topic, kerr.ErrorForCode(code))
+		}
 	}
 }
 
