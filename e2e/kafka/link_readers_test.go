@@ -18,6 +18,7 @@ import (
 type secondMove struct {
 	old, here *site
 	dir       string
+	reset     string // auto.offset.reset
 	count     int
 	written   []string // the committed values, each of which begins with its topic
 }
@@ -30,7 +31,7 @@ var readersOfMoved = map[string]string{"lake": "in.txn", "pattern-lake": "in.", 
 func newSecondMove(t *testing.T) *secondMove {
 	tier.Long(t)
 	t.Parallel()
-	m := &secondMove{old: newSite(t), here: newSite(t), dir: t.TempDir()}
+	m := &secondMove{old: newSite(t), here: newSite(t), dir: t.TempDir(), reset: "earliest"}
 	for _, topic := range movedTopics {
 		m.old.create(topic, 1)
 	}
@@ -44,7 +45,7 @@ func newSecondMove(t *testing.T) *secondMove {
 }
 
 func (m *secondMove) deploy() {
-	kafka := "kafka.bootstrap.servers: '" + m.here.addr + "', kafka.consumer: {auto.offset.reset: earliest, isolation.level: read_committed, group.id: "
+	kafka := "kafka.bootstrap.servers: '" + m.here.addr + "', kafka.consumer: {auto.offset.reset: " + m.reset + ", isolation.level: read_committed, group.id: "
 	text := "version: 1\nagents:\n"
 	for name, input := range map[string]string{
 		"lake":         "channels: {c: {type: topic, topic: in.txn}}",
@@ -153,4 +154,17 @@ func TestOwnReadersSkipNothingIfAPromotedTopicIsCopiedAgainWithoutARollback(t *t
 	m.copyAgain()
 	m.await()
 	m.here.until("health", "has no exact match there")
+}
+
+func TestAChannelWithLatestSkipsNothingOfACopyThatLacksItsGroupsOffset(t *testing.T) {
+	m := newSecondMove(t)
+	m.await()
+	m.here.sluice(0, "", "undeploy readers")
+	m.write(m.old, 20, movedTopics...)
+	m.here.tool("topic delete " + strings.Join(movedTopics, " ") + " --yes")
+	m.copyAgain()
+	m.here.until("link verify old", "equal on both sides")
+	m.reset = "latest"
+	m.deploy()
+	m.await("channel in.txn", "source in.plain", "source in.txn", "source in.late", "source in.stamped")
 }

@@ -42,9 +42,6 @@ func copyOf(mirror []byte) topiccopy.Copy {
 		return topiccopy.Copy{}
 	}
 	m.Mirroring = m.State == linkapi.Mirroring
-	if !m.Mirroring {
-		m.SourceEnds = nil
-	}
 	return m.Copy
 }
 

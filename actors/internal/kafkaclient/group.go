@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/internal/topic/scaling"
+	"github.com/sluicehq/sluice/internal/topic/topiccopy"
 )
 
 // settleTimeout is how long a rebalance waits for batches that were handed out. What is
@@ -66,7 +67,7 @@ func (c *Consumer) resume(ctx context.Context, offsets map[string]map[int32]kgo.
 			}
 			partition := Partition{topic, index}
 			arrives := c.commits.elsewhere(partition) && c.progress(partition).next.Offset != none
-			start, ok := c.resumePartition(partition, group, cluster.topics[topic], mayHaveExpired, moves)
+			start, ok := c.resumePartition(partition, group, cluster.topics[topic], h.Copy, mayHaveExpired, moves)
 			if !ok {
 				delete(partitions, index)
 				continue
@@ -92,7 +93,7 @@ func (c *Consumer) lacksOffset(offsets map[string]map[int32]kgo.Offset) bool {
 }
 
 // resumePartition is resume for one partition; false leaves it unread. c.mu is held.
-func (c *Consumer) resumePartition(partition Partition, group Position, topic topicInfo, mayHaveExpired bool, moves map[Partition]relocated) (kgo.Offset, bool) {
+func (c *Consumer) resumePartition(partition Partition, group Position, topic topicInfo, copied topiccopy.Copy, mayHaveExpired bool, moves map[Partition]relocated) (kgo.Offset, bool) {
 	p := c.progress(partition)
 	known, live := p.next.Offset != none, p.live
 	group.TopicID = cmp.Or(group.TopicID, p.next.TopicID) // the topic may be missing just now
@@ -117,6 +118,7 @@ func (c *Consumer) resumePartition(partition Partition, group Position, topic to
 		p.since = time.Now()
 	}
 	c.health.clear(partition)
+	_, inZooKeeper := c.oldOffsets[partition]
 	switch to, recopied := moves[partition]; {
 	case recopied && !followsGroup(to, group.Offset, change, live):
 		c.resumeInCopy(partition, to, group)
@@ -146,6 +148,12 @@ func (c *Consumer) resumePartition(partition Partition, group Position, topic to
 		}
 		p.jump(group)
 		p.committed = group.Offset
+	case !known && !inZooKeeper && c.cfg.Reset == "latest" && copied.Again() && copied.Mirroring:
+		// The group's offset may have gone with the deleted copy, and a link commits none for a group with members.
+		c.cfg.Log.Warn("a link is copying the topic again, and the group has no offset; reading from the start, so records can repeat",
+			"group", c.cfg.Group, "partition", partition.String())
+		c.jump(partition, group.at(0, none))
+		return kgo.NewOffset().AtStart(), true
 	default:
 		if known && !ours {
 			c.cfg.Log.Warn(string(change)+"; starting as auto.offset.reset says",

@@ -20,33 +20,54 @@ import (
 type relocated struct {
 	at      Position
 	repeats bool
+	check   check
 }
 
-// relocate returns false if at lies in the present copy. live says that it is not a checkpoint.
+// check is what the present copy must show for a position to hold.
+type check int
+
+const (
+	// noOtherRecord: if it has a record just before the position, that is the one that was read.
+	noOtherRecord check = iota
+	// sameRecord: it must have that record, since its source may have reused offsets and leader epochs.
+	sameRecord
+	// noEarlierEpoch is for a checkpoint that names no copy, where no other copy is on record either.
+	// A promotion raises the leader epoch, and its copy back does not.
+	noEarlierEpoch
+)
+
+// relocate returns false if at is known to lie in the present copy. live says that it is not a checkpoint.
 func relocate(at Position, partition int32, now topiccopy.Copy, live bool) (relocated, bool) {
 	created := at.Copy
 	if created == 0 && !live { // of an earlier release
 		created = now.First()
+		if created != 0 && created == now.Created && at.Offset > 0 && at.Epoch > 0 {
+			at.Copy = created
+			return relocated{at: at, check: noEarlierEpoch}, true
+		}
 	}
 	if at.Offset == none || created == 0 || !now.Replaces(created) {
 		return relocated{}, false
 	}
 	at.Copy = now.Created
 	shift, promoted := now.ShiftOf(created, partition)
-	if !promoted { // see inPlace
-		return relocated{at: at}, true
+	if !promoted && now.Again() {
+		return relocated{at: at, check: sameRecord}, true
+	} else if !promoted {
+		return relocated{at: at, check: noOtherRecord}, true
 	}
 	low, high := shift.Bounds(at.Offset)
 	start := shift.StartAt(low, low == high && at.Offset <= shift.End)
-	return relocated{at.at(start.Offset, none), start.Repeats || start.SkipTo > 0}, true
+	return relocated{at: at.at(start.Offset, none), repeats: start.Repeats || start.SkipTo > 0}, true
 }
 
-// describeAssigned returns the histories of newly assigned topics. It fails while one is unknown that has a position.
+// describeAssigned returns the histories of newly assigned topics. It fails while one is unknown
+// in which reading may begin after some records.
 func (c *Consumer) describeAssigned(ctx context.Context, topics map[string]topicInfo) (map[string]scaling.History, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	// A checkpoint of an earlier release does not say whether it is of a copy.
-	histories, err := scaling.DescribeOrigins(ctx, c.monitor.client, replaceable(topics, c.readsCopy.Load() || len(c.cfg.Checkpoints) > 0))
+	histories, err := scaling.DescribeOrigins(ctx, c.monitor.client, replaceable(topics, c.readsCopy.Load() || len(c.cfg.Checkpoints) > 0 || c.cfg.Reset == "latest"))
 	for _, h := range histories {
 		c.readsCopy.CompareAndSwap(false, h.Copy.Created != 0)
 	}
@@ -54,6 +75,11 @@ func (c *Consumer) describeAssigned(ctx context.Context, topics map[string]topic
 	defer c.mu.Unlock()
 	for partition, p := range c.partitions {
 		if histories[partition.Topic].Unknown && p.next.Offset != none {
+			return nil, scaling.UnknownError(partition.Topic)
+		}
+	}
+	for partition, end := range c.subscription.origin {
+		if histories[partition.Topic].Unknown && end.Offset > 0 {
 			return nil, scaling.UnknownError(partition.Topic)
 		}
 	}
@@ -101,14 +127,14 @@ func (c *Consumer) relocations(assigned map[string]map[int32]kgo.Offset, cluster
 	return moves
 }
 
-// checkCopied takes back the moves that the copy has no record for.
+// checkCopied takes back the moves that the copy has no record for, and drops those that prove needless.
 func (c *Consumer) checkCopied(ctx context.Context, moves map[Partition]relocated, histories map[string]scaling.History) error {
 	ctx, cancel := context.WithTimeout(ctx, rewindTimeout)
 	defer cancel()
 	admin, topics := kadm.NewClient(c.monitor.client), slices.Collect(maps.Keys(histories))
 	starts, startsErr := admin.ListStartOffsets(ctx, topics...)
 	ends, endsErr := admin.ListEndOffsets(ctx, topics...)
-	before := map[string]map[int32]kgo.Offset{}
+	probes := map[string]map[int32]kgo.Offset{}
 	count := 0
 	for partition, to := range moves {
 		start, startErr := listed(starts, startsErr, partition)
@@ -116,29 +142,48 @@ func (c *Consumer) checkCopied(ctx context.Context, moves map[Partition]relocate
 		if err := cmp.Or(startErr, endErr, histories[partition.Topic].Copy.Await(partition.Topic, partition.Index, end, to.at.Offset)); err != nil {
 			return err
 		}
-		if to.at.Offset > end {
-			moves[partition] = relocated{to.at.at(start, none), true}
-		} else if to.at.Sum != 0 && to.at.Offset > start {
-			if before[partition.Topic] == nil {
-				before[partition.Topic] = map[int32]kgo.Offset{}
+		offset := to.probe()
+		if offset >= start && offset < end {
+			if probes[partition.Topic] == nil {
+				probes[partition.Topic] = map[int32]kgo.Offset{}
 			}
-			before[partition.Topic][partition.Index] = kgo.NewOffset().At(to.at.Offset - 1)
+			probes[partition.Topic][partition.Index] = kgo.NewOffset().At(offset)
 			count++
 		}
 	}
-	found, err := c.firstRecords(ctx, before, count)
-	for partition, r := range found {
-		if to := moves[partition]; !inPlace(to.at, r) {
-			moves[partition] = relocated{to.at.at(starts[partition.Topic][partition.Index].Offset, none), true}
+	found, err := c.firstRecords(ctx, probes, count)
+	for partition, to := range moves {
+		start, end := starts[partition.Topic][partition.Index].Offset, ends[partition.Topic][partition.Index].Offset
+		if to.at.Offset > end || to.at.Offset > start && !to.holds(found[partition]) {
+			moves[partition] = relocated{at: to.at.at(start, none), repeats: true}
+		} else if to.check == noEarlierEpoch {
+			delete(moves, partition)
 		}
 	}
 	return err
 }
 
-// inPlace reports whether a position holds in a log that has r at or after the offset before it. The
-// client finds where leader epochs diverge, but a source that has gone back to a disk snapshot reuses them.
-func inPlace(at Position, r *kgo.Record) bool {
-	return r.Offset >= at.Offset || r.LeaderEpoch != at.Epoch || at.After(r) == at
+// probe is the offset from which holds needs a record, or none.
+func (to relocated) probe() int64 {
+	switch {
+	case to.check == noEarlierEpoch: // the epoch may be that of the log's end, and not of a record
+		return to.at.Offset
+	case to.at.Sum != 0:
+		return to.at.Offset - 1
+	}
+	return none
+}
+
+// holds reports whether the position is valid in a log that has r, which may be nil, at or after probe.
+func (to relocated) holds(r *kgo.Record) bool {
+	switch {
+	case to.check == noEarlierEpoch:
+		return r == nil || r.LeaderEpoch >= to.at.Epoch
+	case r == nil || r.Offset >= to.at.Offset:
+		return to.check != sameRecord
+	}
+	// The client finds where a later epoch diverges, but a source that has gone back to a disk snapshot reuses them.
+	return r.LeaderEpoch > to.at.Epoch || to.at.After(r) == to.at
 }
 
 // firstRecords reads one record or marker from each of count offsets. It leaves out a partition that has

@@ -21,7 +21,7 @@ func TestAPositionOfAnEarlierCopyNeverPassesOverRecords(t *testing.T) {
 		{name: "no link had made the topic", offset: 30, live: true},
 		{name: "an earlier release", offset: 30, want: relocated{at: Position{Offset: 20, Epoch: none, Copy: 3}}},
 		{name: "the end", copy: 1, offset: 30, want: relocated{at: Position{Offset: 20, Epoch: none, Copy: 3}}},
-		{name: "the middle", copy: 1, offset: 28, want: relocated{Position{Offset: 18, Epoch: none, Copy: 3}, true}},
+		{name: "the middle", copy: 1, offset: 28, want: relocated{at: Position{Offset: 18, Epoch: none, Copy: 3}, repeats: true}},
 		{name: "never promoted", copy: 2, offset: 28, want: relocated{at: Position{Offset: 28, Epoch: 7, Copy: 3}}},
 	} {
 		if got, _ := relocate(Position{Offset: c.offset, Epoch: 7, Copy: c.copy}, 0, now, c.live); got != c.want {
@@ -32,11 +32,15 @@ func TestAPositionOfAnEarlierCopyNeverPassesOverRecords(t *testing.T) {
 
 func TestAnotherRecordInTheSameLeaderEpochShowsAnotherLog(t *testing.T) {
 	read := kgo.Record{Offset: 9, LeaderEpoch: 2, Value: []byte("a")}
-	at := Position{Copy: 1}.After(&read)
+	to := relocated{at: Position{Copy: 1}.After(&read)}
 	other, compacted := read, read
 	other.Value, compacted.Offset = []byte("b"), 12
-	if !inPlace(at, &read) || !inPlace(at, &compacted) || inPlace(at, &other) {
+	if !to.holds(&read) || !to.holds(&compacted) || !to.holds(nil) || to.holds(&other) {
 		t.Error("only another record at the same offset may move the position")
+	}
+	to.check = sameRecord
+	if !to.holds(&read) || to.holds(&compacted) || to.holds(nil) {
+		t.Error("in a second copy, only the same record may keep the position")
 	}
 }
 

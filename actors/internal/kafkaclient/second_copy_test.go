@@ -76,3 +76,42 @@ func (c *cluster) runWithoutSettling(config kafkaclient.Config) {
 	defer cancel()
 	c.must(kafkaclient.NewConsumer(config).Run(ctx, 100, func(kafkaclient.Batch) error { return nil }))
 }
+
+// copiedAgain follows a copy that was never promoted.
+func copiedAgain(mirroring bool) *topiccopy.Copy {
+	return &topiccopy.Copy{Created: 2, Mirroring: mirroring, Origins: topiccopy.Origins{SourceEnds: []int64{3}}}
+}
+
+func TestLatestSkipsNothingWhileALinkMayOweTheGroupItsOffset(t *testing.T) {
+	for now, want := range map[*topiccopy.Copy]string{copiedAgain(true): "a b c", copiedAgain(false): "", {Created: 1, Mirroring: true}: ""} {
+		scenario(t, func(_ *testing.T, c *cluster) {
+			c.describeCopy(kerr.UnknownTopicOrPartition).Store(now)
+			c.produce("t", 0, "a b c")
+			c.join(c.config()).wants(want)
+			c.wantCommitted(3)
+		})
+	}
+}
+
+func TestAPositionWithoutARecordToCompareGoesBackInASecondCopy(t *testing.T) {
+	scenario(t, func(_ *testing.T, c *cluster) {
+		c.describeCopy(kerr.UnknownTopicOrPartition).Store(copiedAgain(true))
+		config := c.config()
+		config.Checkpoints = map[kafkaclient.Partition]kafkaclient.Position{firstOfT: {Offset: 2, Epoch: -1, Copy: 1}}
+		c.produce("t", 0, "a b c")
+		c.join(config).wants("a b c")
+	})
+}
+
+func TestACheckpointOfAnEarlierReleaseNoticesACopyThatIsNotOnRecord(t *testing.T) {
+	for epoch, want := range map[int32]string{1: "c", 1000: "a b c"} { // 1000: after a promotion
+		scenario(t, func(_ *testing.T, c *cluster) {
+			c.describeCopy(kerr.UnknownTopicOrPartition).Store(&topiccopy.Copy{Created: 2, Mirroring: true})
+			c.ShufflePartitionLeaders() // it begins epoch 1
+			config := c.config()
+			config.Checkpoints = map[kafkaclient.Partition]kafkaclient.Position{firstOfT: {Offset: 2, Epoch: epoch}}
+			c.produce("t", 0, "a b c")
+			c.join(config).wants(want)
+		})
+	}
+}

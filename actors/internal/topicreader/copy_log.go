@@ -43,8 +43,10 @@ func (s *Session) relocate(ctx context.Context, t kadm.TopicDetail, now topiccop
 	starts := map[int32]topiccopy.Start{}
 	for partition, r := range positions {
 		p, exists := t.Partitions[partition]
-		if !exists { // if it is added, it has other records
-			starts[partition] = topiccopy.Start{}
+		if !exists {
+			if !r.presumed { // if it is added, it has other records
+				starts[partition] = topiccopy.Start{}
+			}
 			continue
 		}
 		log := partitionLog{source{topicPartition{t.Topic, partition}, t.ID}, client.Broker(int(p.Leader))}

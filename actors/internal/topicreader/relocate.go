@@ -22,6 +22,12 @@ type newLog interface {
 type relocation struct {
 	position int64
 	last     lastRecord
+	// first is that of the position's leader epoch, or nil.
+	first *epochStart
+	// presumed says that an earlier release has stored the position, and that no other copy is on record.
+	presumed bool
+	// again is topiccopy.Copy.Again. Otherwise the position has come from the source, with the records.
+	again bool
 	// shift is valid if the earlier copy was promoted.
 	shift    topiccopy.Shift
 	promoted bool
@@ -37,6 +43,9 @@ func (r relocation) wentBack() bool {
 
 // needs is the offset that the copy must have reached before decide.
 func (r relocation) needs() int64 {
+	if r.presumed {
+		return r.first.From + 1
+	}
 	if _, high := r.shift.Bounds(r.position); r.wentBack() {
 		return high
 	}
@@ -44,6 +53,13 @@ func (r relocation) needs() int64 {
 }
 
 func (r relocation) decide() (topiccopy.Start, error) {
+	if r.presumed {
+		other, err := r.beginsOtherwise()
+		if other || r.position > r.end {
+			return r.fromStart(), err
+		}
+		return topiccopy.Start{Offset: r.position}, err
+	}
 	if r.wentBack() {
 		return r.translate()
 	}
@@ -62,19 +78,45 @@ func (r relocation) decide() (topiccopy.Start, error) {
 		return r.shift.StartAt(r.shift.SourceEnd, false), nil
 	case r.position > r.end, inPlace && !same, found != nil && !inPlace && found.LeaderEpoch > r.last.Epoch:
 		return r.diverged()
+	case r.again && !inPlace && r.position > r.start && (r.last.Run > 0 || !r.promoted): // nothing shows that the log is the same
+		return r.diverged()
 	}
 	return topiccopy.Start{Offset: r.position}, nil // compaction or retention may have removed the record
 }
 
-// diverged is for a log that has other records before the position.
+func (r relocation) fromStart() topiccopy.Start {
+	return topiccopy.Start{Offset: r.start, Repeats: true}
+}
+
+// beginsOtherwise reports whether the log has another record where the position's leader epoch began.
+// Compaction and retention cannot cause that. A promotion raises the epoch, and its copy back does not.
+func (r relocation) beginsOtherwise() (other bool, err error) {
+	if r.first == nil {
+		return false, nil
+	}
+	err = r.log.search(max(r.start, r.first.From), min(r.position, r.end), func(found *kgo.Record) bool {
+		other = found.LeaderEpoch < r.first.Epoch || found.Offset == r.first.From && recordSum(found) != r.first.Sum
+		return false
+	})
+	return other, err
+}
+
+// diverged is for a log that may have other records before the position.
 func (r relocation) diverged() (topiccopy.Start, error) {
-	if r.last.Run > 0 && !r.promoted {
-		end, err := r.log.epochEnd(r.last.Epoch)
-		if err != nil || end >= 0 && end <= r.last.Offset {
-			return topiccopy.Start{Offset: end}, err
+	if r.last.Run == 0 || r.promoted {
+		return r.fromStart(), nil
+	}
+	end, err := r.log.epochEnd(r.last.Epoch)
+	if err != nil || end < 0 || end > r.last.Offset {
+		return r.fromStart(), err
+	}
+	if r.again { // a truncation begins a later epoch, while a source that is back at a snapshot reuses one
+		other, err := r.beginsOtherwise()
+		if err != nil || other || end == r.end {
+			return r.fromStart(), err
 		}
 	}
-	return topiccopy.Start{Offset: r.start, Repeats: true}, nil
+	return topiccopy.Start{Offset: end}, nil
 }
 
 // translate looks for the last record between the bounds of the position.

@@ -1,6 +1,7 @@
 package topicreader
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 	"time"
@@ -90,6 +91,72 @@ func TestAPositionFindsItsRecordInANewCopy(t *testing.T) {
 		}
 		if got, err := r.decide(); got != c.want || err != nil {
 			t.Errorf("%s: after %s, reading %s starts at %+v (%v), want %+v", c.name, c.read, c.now, got, err, c.want)
+		}
+	}
+}
+
+// decideAfter returns where a channel that has delivered all of read starts in a copy that has text.
+// An earlier release stored neither the copy nor the last record.
+func decideAfter(t *testing.T, read, text string, now topiccopy.Copy, earlierRelease bool) topiccopy.Start {
+	t.Helper()
+	records, position := parseLog(read)
+	var o offsets
+	for _, r := range records {
+		o.noteStart(r)
+		o.last.advance([]*kgo.Record{r})
+		o.delivered = r.Offset + 1
+	}
+	key := source{}.offsetKey()
+	values := map[string][]byte{key: decimal(position)}
+	values[startsPrefix+key], _ = json.Marshal(o.starts)
+	if !earlierRelease {
+		values[copyKey(kadm.TopicID{})] = decimal(1)
+		values[lastPrefix+key], _ = json.Marshal(o.last)
+	}
+	r, looked := relocations(values, kadm.TopicID{}, now)[0]
+	if !looked {
+		return topiccopy.Start{Offset: position}
+	}
+	r.log, r.end = parseLog(text)
+	start, err := r.decide()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return start
+}
+
+func TestAPositionThatASecondCopyCannotConfirmGoesBack(t *testing.T) {
+	now := topiccopy.Copy{Created: 2, Origins: topiccopy.Origins{SourceEnds: []int64{4}}}
+	repeats := topiccopy.Start{Repeats: true}
+	for _, c := range []struct {
+		name, read, now string
+		want            topiccopy.Start
+	}{
+		{"the same log", "abc", "abcd", topiccopy.Start{Offset: 3}},
+		{"a truncation", "abc", "a|xyz", topiccopy.Start{Offset: 1}},
+		{"no record at the last offset", "abc", "ax.z", repeats},
+		{"no record was delivered", "...", "wxyz", repeats},
+		{"the reused epoch is shorter", "abc", "ax", repeats},
+		{"the reused epoch has ended", "a|bc", "a|x|yz", repeats},
+	} {
+		if got := decideAfter(t, c.read, c.now, now, false); got != c.want {
+			t.Errorf("%s: after %s, reading %s starts at %+v, want %+v", c.name, c.read, c.now, got, c.want)
+		}
+	}
+}
+
+func TestAPositionOfAnEarlierReleaseNoticesACopyThatIsNotOnRecord(t *testing.T) {
+	stays, repeats := topiccopy.Start{Offset: 6}, topiccopy.Start{Repeats: true}
+	for text, want := range map[string]topiccopy.Start{
+		"ab|c.d.e":  stays,
+		"ab|..d.e":  stays, // compacted
+		"a.|....|e": stays,
+		"abcdefg":   repeats, // rolled back
+		"abc":       repeats,
+		"ab|wxyzz":  repeats, // promoted again, in the same epoch
+	} {
+		if got := decideAfter(t, "ab|c.d.", text, topiccopy.Copy{Created: 2}, true); got != want {
+			t.Errorf("reading %s starts at %+v, want %+v", text, got, want)
 		}
 	}
 }

@@ -6,6 +6,7 @@ package topiccopy
 import (
 	"encoding/json"
 	"fmt"
+	"math"
 	"slices"
 )
 
@@ -21,11 +22,14 @@ type Copy struct {
 
 // Origins is what a mirror keeps for the readers of its earlier copies.
 type Origins struct {
-	// SourceEnds are the source's high watermarks when this copy began.
+	// SourceEnds are the source's high watermarks when this copy began, or UnknownEnd. A first copy has none.
 	SourceEnds []int64 `json:"sourceEnds,omitempty"`
 	// Earlier are the copies that were promoted, oldest first.
 	Earlier []Earlier `json:"earlier,omitempty"`
 }
+
+// UnknownEnd stands for a high watermark that the source has not told.
+const UnknownEnd = math.MaxInt64
 
 // Earlier is a deleted copy. A partition without a Shift shares no offsets with the source.
 type Earlier struct {
@@ -35,6 +39,9 @@ type Earlier struct {
 
 // Replaces reports whether c is known to be another copy than the one that was created then.
 func (c Copy) Replaces(created int64) bool { return c.Created != 0 && c.Created != created }
+
+// Again reports whether c is known to follow a copy that was deleted in its cluster, with the groups' offsets.
+func (c Copy) Again() bool { return len(c.SourceEnds) > 0 }
 
 // First is the copy that a position of an earlier release must be taken to lie in.
 func (c Copy) First() (created int64) {

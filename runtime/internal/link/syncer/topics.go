@@ -173,7 +173,11 @@ func createMirrors(ctx context.Context, s *session.Session, mirrors []mirror.Top
 	for _, m := range mirrors {
 		for _, id := range mirror.PartitionsOf(m) {
 			m.Starts = append(m.Starts, starts[id])
-			if end, ok := ends[id]; ok && m.Version != controller.ObjectAbsent && len(m.SourceEnds) == int(id.Index) {
+			end, listed := ends[id]
+			if !listed {
+				end = topiccopy.UnknownEnd
+			}
+			if m.Version != controller.ObjectAbsent {
 				m.SourceEnds = append(m.SourceEnds, end)
 			}
 		}
