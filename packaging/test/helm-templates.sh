@@ -15,7 +15,8 @@ holds() { jq -e "$1" "$work/objects" >/dev/null || fail "want $1"; }
 # each KIND CONDITION: there is an object of that kind, and all meet the condition.
 each() { holds "map(select(.kind == \"$1\")) | length > 0 and all($2)"; }
 # shellcheck disable=SC2016
-everything='podLogs.enabled=true,podLogs.multilinePresets={java,go},serviceMonitor.enabled=true,external.enabled=true,external.host=$(POD).example.com'
+first_values='podLogs.enabled=true,serviceMonitor.enabled=true,external.enabled=true,external.host=$(POD).example.com'
+everything="$first_values,podLogs.multilinePresets={java,go}"
 
 step "the chart lints, and refuses bad values"
 helm lint --strict --quiet "$chart" --set "$everything"
@@ -33,10 +34,10 @@ git archive b175a93c99b3d09f75bffc7b6ccf28d106fd2de4 packaging/helm/sluice | tar
 first=$work/packaging/helm/sluice
 immutable='map(select(.kind == "StatefulSet" or .kind == "DaemonSet" or .immutable) |
   [.metadata.name, .data, (.spec | .selector, .serviceName, .podManagementPolicy, .volumeClaimTemplates)])'
-render "$everything,secrets.create=false" "$first"
+render "$first_values,secrets.create=false" "$first"
 before=$(jq -c "$immutable" "$work/objects")
 cp -r "$chart"/{templates,values.schema.json} "$first" # as --reuse-values does
-render "$everything,secrets.create=false" "$first"
+render "$first_values,secrets.create=false" "$first"
 holds "$immutable == $before"
 
 step "only the rollout controller replaces pods, which do not get Kafka's defaults"
