@@ -182,7 +182,7 @@ func TestJavaClientsLogInAndReauthenticate(t *testing.T) {
 	alice := login("SCRAM-SHA-256", "scram.ScramLoginModule", "alice", "hers")
 	j.Has("produce", j.Tool(harness.PerfTool, "--producer.config", alice, "--topic", "t", "--num-records", "10000", "--record-size", "100", "--throughput", "1000"), "10000 records sent")
 	byJava := wantReauthentications(m, 0)
-	if got := strings.Count(j.Tool(harness.ReaderTool, "--consumer.config", alice, "--topic", "t", "--from-beginning", "--timeout-ms", "15000"), "\n"); got != 10000 {
+	if got := strings.Count(j.Tool(harness.ReaderTool, "--command-config", alice, "--topic", "t", "--from-beginning", "--timeout-ms", "15000"), "\n"); got != 10000 {
 		t.Errorf("consumed %d records, want 10000", got)
 	}
 	byJava = wantReauthentications(m, byJava)
