@@ -32,12 +32,13 @@ func (k *SinkStatus) showTables(list []tablestatus.Status, now time.Time) {
 		k.addReasons(describeTables(k.Tables, func(t TableStatus) string { return t.Warning }, func([]TableStatus) string { return "" }))
 		return
 	}
-	// The sink's own reason is usually one of these causes without the age, or that of the attempt before.
+	// The sink's own reason is usually one of these causes without the age, that of the attempt before, or that of a restart which fails alike.
 	own := topologies.Redact(k.Reason)
 	k.Reason = ""
 	k.addReasons(describeTables(stalled, func(t TableStatus) string { return t.Cause }, func(same []TableStatus) string { return describeStall(same, now) }))
 	repeats := func(t TableStatus) bool {
-		return strings.Contains(own, t.Cause) || strings.Contains(own, "table "+t.Table+": ")
+		root := t.Cause[max(0, strings.LastIndex(t.Cause, ": ")):]
+		return strings.Contains(own, root) || strings.Contains(own, "table "+t.Table+": ")
 	}
 	if own != "" && !slices.ContainsFunc(stalled, repeats) {
 		k.addReasons([]string{own})

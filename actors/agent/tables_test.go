@@ -28,6 +28,8 @@ func TestASinksReasonNamesItsStalledTablesAndEachCauseOnce(t *testing.T) {
 			Backoff, "tables a, b cannot commit (oldest uncommitted record: 1h0m0s): down"},
 		"it names an earlier attempt": {Part{State: Backoff, Reason: "commit: table a: write 1.parquet"}, []tablestatus.Status{{Table: "a", Cause: "write 2.parquet"}},
 			Backoff, "table a cannot commit: write 2.parquet"},
+		"its restart fails alike": {Part{State: Backoff, Reason: "start: get a token: refused"}, []tablestatus.Status{{Table: "a", Cause: "load: refused"}},
+			Backoff, "table a cannot commit: load: refused"},
 		"it fails for another reason too": {Part{State: Failed, Reason: "disk full"}, []tablestatus.Status{{Table: "a", Cause: "down"}},
 			Failed, "table a cannot commit: down; disk full"},
 		"many causes": {Part{State: Starting}, []tablestatus.Status{{Table: "a", Cause: "1"}, {Table: "b", Cause: "2"}, {Table: "c", Cause: "3"}, {Table: "d", Cause: "4"}},
