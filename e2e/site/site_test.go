@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
+	"github.com/sluicehq/sluice/internal/period"
 )
 
 // layout is what a seed decides before the run.
@@ -246,6 +247,10 @@ func newSite(t *testing.T, overrides ...func(*layout)) *site {
 	if s.layout.tier {
 		harness.Must(t, os.Mkdir(s.path("tier"), 0o700))
 		c.Args = append(c.Args, "--tier", "file://"+s.path("tier"), "--tier-backup")
+	}
+	if s.layout.tier && s.layout.upgraded {
+		// The release's time is not compressed, and without the flag the cluster would keep its whole day.
+		c.Args = append(c.Args, "--tier-backup-grace", period.BackupGrace.Default.String())
 	}
 	return s
 }
