@@ -183,7 +183,7 @@ func (d *decision) weighFiles(c *contents, r registry, whole map[uint32]bool) {
 // generation that follows all those of its log may be the only sign that the main disk is older.
 func (d *decision) weighUndated(e evidence) {
 	for _, f := range e.found {
-		if f.sequence > 0 || f.marker.Registry != e.registry.ID {
+		if f.dated || f.marker.Registry != e.registry.ID {
 			continue
 		}
 		newer := func(file Link) bool {

@@ -15,8 +15,8 @@ func agreeing() evidence {
 		registry: registry{ID: "r", Disks: []entry{{Number: 1, Path: "a", Stamps: stamps{"s"}}, {Number: 2, Path: "b", Stamps: stamps{"s"}}}},
 		sequence: 100,
 		found: []finding{
-			{path: "a", marker: marker{Registry: "r", Number: 1, Stamp: "s"}, sequence: 100},
-			{path: "b", marker: marker{Registry: "r", Number: 2, Stamp: "s"}, sequence: 90},
+			{path: "a", marker: marker{Registry: "r", Number: 1, Stamp: "s"}, sequence: 100, dated: true},
+			{path: "b", marker: marker{Registry: "r", Number: 2, Stamp: "s"}, sequence: 90, dated: true},
 		},
 		contents: &contents{
 			Needs: Needs{NextGID: 3, Logs: map[uint32]LogNeeds{1: {Bytes: map[SegmentID]int64{second: 50, third: 10}, Tail: 3, TailEnd: 1000}}},
@@ -58,7 +58,8 @@ func TestAStartUsesAndDeletesOnlyWhatAllDisksAgreeOn(t *testing.T) {
 	unlisted := func(owner string) change {
 		return func(e *evidence) { e.registry, e.owner, e.contents = registry{}, owner, nil }
 	}
-	undated := func(e *evidence) { e.found[1].sequence = 0 }
+	undated := func(e *evidence) { e.found[1].sequence, e.found[1].dated = 0, false }
+	noCheckpoint := func(e *evidence) { e.found[1].sequence = 0 }
 	const pack, generation = 0x5000_0001, 0x8000_0001
 	const olderThanB = "older than the data disk b"
 	for name, c := range map[string]struct {
@@ -90,6 +91,7 @@ func TestAStartUsesAndDeletesOnlyWhatAllDisksAgreeOn(t *testing.T) {
 		"a later generation of that":         {[]change{undated, file(2, 1, generation, 5)}, olderThanB},
 		"an earlier pack of that":            {[]change{undated, file(2, 1, pack, 5), link(1, pack+1), file(1, 1, pack+1, 5)}, fmt.Sprintf("delete 1-%d on 2", pack)},
 		"the last pack of this release":      {[]change{file(2, 1, pack, 5)}, fmt.Sprintf("delete 1-%d on 2", pack)},
+		"that before the first checkpoint":   {[]change{noCheckpoint, file(2, 1, pack, 5)}, fmt.Sprintf("delete 1-%d on 2", pack)},
 
 		"a missing file":           {[]change{lostFile, file(1, 2, 1, 5), file(2, 1, 1, 5)}, "disk 1 offline"},
 		"a short file":             {[]change{file(1, 1, 2, 49)}, "disk 1 offline"},

@@ -16,6 +16,7 @@ type finding struct {
 	path        string
 	marker      marker // zero if it has none
 	sequence    uint64 // the main disk's last transaction, as its probe has recorded it; 0 if unknown
+	dated       bool   // a probe has recorded sequence, which is 0 until the first checkpoint
 	hasSegments bool
 	err         error
 }
@@ -42,7 +43,7 @@ func readFinding(path string) finding {
 	if _, err := os.Stat(filepath.Join(path, "witness")); err == nil {
 		f.err = errors.New("it is the main directory of a store")
 	}
-	_ = readLine(filepath.Join(path, lockName), &f.sequence)                 // earlier releases record none
+	f.dated = readLine(filepath.Join(path, lockName), &f.sequence) == nil    // earlier releases record none
 	if folder, err := os.Open(filepath.Join(path, dataFolder)); err == nil { // a probe reports the error
 		names, _ := folder.Readdirnames(1)
 		f.hasSegments = len(names) > 0
