@@ -154,6 +154,9 @@ func (t *taildir) measure(f *tailFile) (rewritten bool) {
 	prefix, readErr := f.extendPrefix(s.prefix, info.Size())
 	held, err := s.heldBy(&tailFile{f: f.f, size: info.Size()}) // last, so that a truncation meanwhile is seen
 	if held && readErr == nil {
+		if last.Prefix.Len == 0 {
+			f.size = min(f.size, info.Size()) // the last look may have seen an earlier log with the same header
+		}
 		s.prefix = prefix
 		t.backlog.grew(s.name, info.Size(), s.print)
 		id := identity{Path: f.path, Prefix: prefix, Inode: f.id.Inode, Born: f.born, MTime: info.ModTime().UnixNano()}

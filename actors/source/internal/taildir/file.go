@@ -275,14 +275,20 @@ func (f *tailFile) look(now time.Time) (rewritten bool, err error) {
 
 // outgrown says that what was just read may be of another content: since the
 // last look the file was cut and has grown beyond the position again. Of a file
-// that was only cut, what was read is what it held before.
-func (f *tailFile) outgrown() bool {
+// that was only cut, what was read is what it held before. The read began at from in the log id.
+func (f *tailFile) outgrown(id identity, from int64) bool {
 	info, err := f.f.Stat()
 	if err != nil || f.gzip != nil || info.Size() == f.size && info.ModTime().Equal(f.mtime) || info.Size() < f.pos {
 		return false
 	}
 	if same, err := f.before.Matches(f.f); err == nil && !same {
 		return true
+	}
+	if from < id.end() { // the other two checks may see only a header
+		same, err := id.Prefix.Matches(f.f)
+		if err == nil && !same {
+			return true
+		}
 	}
 	have, err := printOf(f.f, f.print.n)
 	return err == nil && have != f.print || errors.Is(err, io.EOF)

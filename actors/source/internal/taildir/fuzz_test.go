@@ -152,7 +152,7 @@ func TestOfAFileThatWasOutgrownNothingIsTaken(t *testing.T) {
 			t.Fatalf("nothing is read: %v", err)
 		}
 		defer batch.Release()
-		return string(batch.Body(0)), f.outgrown()
+		return string(batch.Body(0)), f.outgrown(identity{}, 0)
 	}
 	look := func() bool {
 		rewritten, err := f.look(time.Now())
@@ -197,7 +197,7 @@ func TestWhatWasReadBeforeACutCounts(t *testing.T) {
 	if err := os.Truncate(path, 0); err != nil {
 		t.Fatal(err)
 	}
-	if f.outgrown() {
+	if f.outgrown(identity{}, 0) {
 		t.Fatal("lines that were read in time are thrown away")
 	}
 }

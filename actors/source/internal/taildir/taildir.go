@@ -381,7 +381,7 @@ func (t *taildir) turn(ctx context.Context, f *tailFile, flush bool) (read int, 
 		if batch == nil {
 			return read, nil
 		}
-		if f.outgrown() || t.text.holeGrew(f, from) {
+		if f.outgrown(t.backlog.get(f.stream).identity, from) || t.text.holeGrew(f, from) {
 			batch.Release()
 			f.distrust() // the next look begins it anew
 			t.schedule.wake(f)

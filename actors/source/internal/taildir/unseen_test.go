@@ -5,8 +5,11 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -294,4 +297,49 @@ func TestALogResumesInACopyOfItsDirectoryOnTheSameDevice(t *testing.T) {
 	tl.do(os.CopyFS(dir, os.DirFS(aside)))
 	tl.write("a.log", "three\n")
 	tl.start().wantsOnly("three")
+}
+
+// onLog calls do when the source logs a line that matches, before it goes on.
+type onLog struct {
+	line *regexp.Regexp
+	do   func()
+}
+
+func (h onLog) Write(line []byte) (int, error) {
+	if h.line.Match(line) {
+		h.do()
+	}
+	return len(line), nil
+}
+
+func TestALogThatIsRotatedJustBeforeItIsFirstReadIsNotTakenForTheNext(t *testing.T) {
+	tier.Medium(t)
+	for earlier := range 2 {
+		t.Run(fmt.Sprint(earlier, " logs before"), func(t *testing.T) {
+			tl, w := newTail(t, `app\.log`), logWriters[2]
+			rotated := make(chan []string, 1)
+			begins := onLog{regexp.MustCompile(fmt.Sprintf(`"tailing file".*\.%d at=0`, earlier)), func() {
+				tl.rotate("copytruncate", "app.log.2")
+				rotated <- w.write(tl, "short")
+			}}
+			tl.env.Log = slog.New(slog.NewTextHandler(begins, &slog.HandlerOptions{Level: slog.LevelDebug}))
+			want := w.write(tl, numbered(0, 100)...)
+			tl.start()
+			if earlier > 0 {
+				tl.out.WaitRecords(t, len(want))
+				tl.rotate("copytruncate", "app.log.3")
+				want = append(want, w.write(tl, numbered(100, 200)...)...)
+			}
+			want = append(want, <-rotated...)
+			tl.out.WaitRecords(t, len(want))
+			tl.rotate("copytruncate", "app.log.1")
+			want = append(want, w.write(tl, "last")...)
+			tl.out.WaitRecords(t, len(want))
+			slices.Sort(want)
+			if got := slices.Sorted(slices.Values(tl.out.Bodies())); !slices.Equal(got, want) {
+				t.Errorf("got %q", got)
+			}
+			tl.wantsLost(0)
+		})
+	}
 }
