@@ -11,6 +11,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/ask"
+	"github.com/sluicehq/sluice/actors/internal/producers"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/producer"
 	"github.com/sluicehq/sluice/internal/kafka/brokerid"
@@ -200,7 +201,7 @@ func (ap *appender) appendAt(node, epoch int32, id partition.ID, a partition.App
 		a.MarkerCoordinatorEpoch = epochAcksAll
 	}
 	again := time.Duration(0)
-	if a.Origin == partition.Coordinator {
+	if a.Origin == partition.Coordinator || a.Origin == producers.Inquiry {
 		again = askAgain // such a marker is not written twice
 	}
 	answerLater(ap.env, interrupted, a.Done, func() partition.Appended {

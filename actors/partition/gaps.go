@@ -27,6 +27,17 @@ func (c *core) restoreGaps(index *partitionlog.Index, hw record.Offset) error {
 	return err
 }
 
+// lastGapEnd implements producers.Checker.LastGapEnd.
+func (c *core) lastGapEnd() (end record.Offset) {
+	for _, g := range c.index.Load().Gaps().Gaps {
+		end = record.Offset(g.To)
+	}
+	for _, next := range c.log.Repaired {
+		end = max(end, next)
+	}
+	return end
+}
+
 // Gaps returns the offset gaps between from and the high watermark. It answers from memory, except that
 // it has to learn those in the tier once. It waits for that until the deadline, and else leaves them out.
 func (r Ref) Gaps(from record.Offset, deadline time.Time) offsetgap.List {

@@ -202,7 +202,7 @@ func (c *core) dropAsked() {
 // noteSkip is called by a new leader whose log ended at end.
 func (c *core) noteSkip(end record.Offset) {
 	if next := c.member.State().Next(); c.view.Leads && next > end {
-		c.check.SkippedTo = next
+		c.check.SkippedTo, c.check.GapKnownAt = next, c.view.Now
 	}
 }
 

@@ -214,3 +214,54 @@ func TestALeaderVerifiesItsLogBeforeAReplicaMayDiscardOne(t *testing.T) {
 		}
 	}
 }
+
+// markerLog has one marker, at offset 1000.
+type markerLog struct {
+	producers.Log
+	marker record.Batch
+}
+
+func (markerLog) Start() record.Offset { return 0 }
+
+func (l markerLog) ReadBatches(_, _ record.Offset, _ int, _ []byte) ([]byte, error) {
+	return l.marker, nil
+}
+
+func TestTheCheckerVouchesOnlyForAWholeTransaction(t *testing.T) {
+	const gapEnd, knownAt, now = 1000, 500, 600
+	for name, tc := range map[string]struct {
+		first    record.Offset // -1: none is open
+		sequence int32
+		epoch    int16
+		abortBy  int32 // the coordinator epoch of an abort just before; -1: there is none
+		age      int64
+		lost     bool
+	}{
+		"it began before the gap":             {10, 0, 0, -1, 50, true},
+		"it began after the gap":              {1001, 0, 0, -1, 200, false},
+		"another epoch's is open":             {1001, 0, 1, -1, 50, true},
+		"it has no records, and is older":     {-1, 0, 0, -1, 200, true},
+		"it has no records, and is younger":   {-1, 0, 0, -1, 50, false},
+		"it has offsets, and is older":        {1001, -1, 0, -1, 200, true},
+		"it has offsets, and is younger":      {1001, -1, 0, -1, 50, false},
+		"a repair has aborted its beginning":  {1001, 0, 0, 0, 200, true},
+		"its producer aborted the one before": {1001, 0, 0, 3, 200, false},
+	} {
+		c := producers.Checker{Table: emptyTable(), Log: markerLog{}, GapKnownAt: knownAt, LastGapEnd: func() record.Offset { return gapEnd }}
+		if tc.abortBy >= 0 {
+			marker := record.Batch(partitionlog.AppendMarker(nil, 7, 0, partitionlog.Marker{CoordinatorEpoch: tc.abortBy}, 1))
+			record.SetBaseOffset(marker, gapEnd)
+			c.Log = markerLog{marker: marker}
+			c.Table.State.Follow(gapEnd, marker, 1)
+		}
+		if tc.first >= 0 {
+			b := simBatch("value")
+			stampProducer(b, 7, 0, tc.sequence, true)
+			c.Table.State.Follow(tc.first, b, 1)
+		}
+		first, err := c.Check(producers.NewInquiry(7, tc.epoch, tc.age), producers.Inquiry, 0, 2000, 0, now)
+		if errors.Is(err, partitionlog.ErrTxnState) != tc.lost || !tc.lost && first != tc.first {
+			t.Errorf("%s: got %d, %v; want it refused: %v", name, first, err, tc.lost)
+		}
+	}
+}

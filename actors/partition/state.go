@@ -71,6 +71,7 @@ func (c *core) commit(entries []*raftpb.Entry) (changed bool, cut record.Offset)
 			cut = max(cut, c.heads.Committed(b))
 			if b.Blank() {
 				c.check.NoteBlank(b)
+				c.check.GapKnownAt = c.view.Now
 			} else if len(b) > record.HeaderSize {
 				c.meter.add(base, b.LastOffset()+1, c.view.Now)
 			}

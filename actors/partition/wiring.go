@@ -92,6 +92,8 @@ func newCore(s *shared, b *begin) *core {
 		Table: table, Log: b.log, Expiry: b.producerExpiry,
 		Compacted: func() bool { return s.config.Load().Compact },
 		StoredAt:  func(o record.Offset) int64 { return s.index.Load().StoredAt(o) },
+
+		LastGapEnd: c.lastGapEnd, GapKnownAt: b.now,
 	}
 	c.confirms = reads.Confirmer{View: v}
 	c.trims = retention.Trims{View: v, TrimTo: func(to record.Offset) { c.trimTo(to, (*core).answerTrims) }}

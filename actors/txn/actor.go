@@ -97,7 +97,11 @@ func (a *Actor) handle(x any) {
 			return
 		}
 		a.followGeneration(x)
-		a.logic.Handle(a.now(), x)
+		if !a.inquire(x) {
+			a.logic.Handle(a.now(), x)
+		}
+	case *inquiry:
+		a.inquired(x)
 	case *Add:
 		if a.idle() {
 			x.refuse(kerr.NotCoordinator.Code)
@@ -387,6 +391,8 @@ func (a *Actor) abandon(list []any, code int16) {
 		switch x := x.(type) {
 		case *Request:
 			x.Done(Refusal(x.Body, code))
+		case *inquiry:
+			x.request.Done(Refusal(x.request.Body, code))
 		case *Add:
 			x.refuse(code)
 		case written:

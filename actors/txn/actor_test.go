@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/actors/internal/producers"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/partition/partitiontest"
 	"github.com/sluicehq/sluice/actors/supervise"
@@ -78,7 +79,7 @@ func startWith(t *testing.T, dir string, o persistence.Options, firstID int64, c
 	env := txn.Env{
 		Tree: n.tree, Logger: slog.New(slog.DiscardHandler), Log: n.own,
 		Append: func(id partition.ID, a partition.Append) {
-			r, err := n.find(id)
+			r, err := n.find(id, a.Origin)
 			if err != nil {
 				a.Done(partition.Appended{Err: err})
 				return
@@ -121,19 +122,22 @@ func (n *node) part(id partition.ID) partition.Ref {
 	return r
 }
 
-func (n *node) find(id partition.ID) (partition.Ref, error) {
+func (n *node) find(id partition.ID, origin partition.Origin) (partition.Ref, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	r, ok := n.parts[id]
+	if ok && origin >= producers.Inquiry {
+		return r, nil
+	}
 	n.asks++
 	n.asked.Broadcast()
-	r, ok := n.parts[id]
 	if !ok || n.absent[id] {
 		return r, fmt.Errorf("%s is not here", id)
 	}
 	return r, nil
 }
 
-// setAbsent hides a partition, or shows it again.
+// setAbsent hides a partition from markers, or shows it again.
 func (n *node) setAbsent(id partition.ID, absent bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -74,7 +74,7 @@ func (c *Coordinator) mayAdd(a *Add) (*transaction, int16) {
 		return t, kerr.ConcurrentTransactions.Code
 	case t.producer != a.ProducerID:
 		return nil, kerr.InvalidProducerIDMapping.Code
-	case t.epoch != a.Epoch:
+	case t.epoch != a.Epoch, t.fenced:
 		return nil, kerr.ProducerFenced.Code
 	case t.state.Deciding():
 		return t, kerr.ConcurrentTransactions.Code

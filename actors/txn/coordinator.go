@@ -74,6 +74,7 @@ type transaction struct {
 	value
 	pending *pending
 	marks   []mark // while the outcome is being written
+	writes  int    // counts those that were begun
 	tries   int    // writes that failed, one after the other
 	notTill int64  // the next own write, after a failed one
 	waiting []waiting
@@ -189,6 +190,7 @@ func (c *Coordinator) load(key []byte, s stored, gapEnd record.Offset) error {
 		v.history.decided = v.updated
 	}
 	s.aborts.complete(&v)
+	v.fenced = v.fenced || s.at < gapEnd
 	c.txns[id] = &transaction{id: id, value: v.later(-c.ahead), stale: s.at < gapEnd, lostEpochs: s.initAt < gapEnd, slot: -1}
 	return nil
 }
@@ -289,6 +291,7 @@ func (c *Coordinator) write(t *transaction, next value, reply func(*value, int16
 	if next.producer != t.producer || next.epoch != t.epoch {
 		next.history = history{}
 	}
+	t.writes++
 	t.pending = &pending{next: next, reply: reply}
 	w := Write{ID: t.id, Key: encodeKey(t.id)}
 	if next.state != Dead {

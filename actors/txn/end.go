@@ -93,7 +93,7 @@ func (c *Coordinator) endPlain(now int64, q *Request, m *kmsg.EndTxnRequest, t *
 	switch {
 	case t.producer != m.ProducerID:
 		c.refuse(q, kerr.InvalidProducerIDMapping.Code)
-	case t.epoch != m.ProducerEpoch:
+	case t.epoch != m.ProducerEpoch, t.fenced && m.Commit: // a repeat looks like the commit of a lost transaction
 		c.refuse(q, kerr.ProducerFenced.Code)
 	case t.pending != nil:
 		c.refuse(q, kerr.ConcurrentTransactions.Code)
@@ -132,7 +132,7 @@ func (c *Coordinator) decide(now int64, q *Request, m *kmsg.EndTxnRequest, t *tr
 			}
 			next.next = id
 		}
-		next.epoch, next.last = t.epoch+1, t.epoch
+		next.epoch, next.last, next.fenced = t.epoch+1, t.epoch, false
 	}
 	c.write(t, next, func(v *value, code int16) { c.ended(q, m, v, code) })
 }

@@ -4,11 +4,14 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/actors/internal/producers"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/txn"
 	"github.com/sluicehq/sluice/e2e/tier"
@@ -37,19 +40,72 @@ func TestACommitAfterAPowerCutCoversNoOtherTransaction(t *testing.T) {
 		"an epoch is lost, and an abort written": {"write C abort init init write commit cut cut init write commit", 1},
 		"a commit is lost":                       {"write P commit write cut commit", 0},
 	} {
-		t.Run(name, func(t *testing.T) {
-			s := &powerCut{t: t, dataDir: t.TempDir(), coordinatorDir: t.TempDir(), version: 3}
-			s.boot("first")
-			s.producer, s.epoch = s.coordinator.init("a")
-			for step := range strings.FieldsSeq(c.steps) {
-				s.do(step)
+		t.Run(name, func(t *testing.T) { runPowerCut(t, "unasked "+c.steps, c.aborted) })
+	}
+}
+
+func TestNoCommitIsAcknowledgedThatMayLackRecords(t *testing.T) {
+	tier.Long(t)
+	for name, c := range map[string]struct {
+		steps   string
+		aborted int
+	}{
+		"its last records are lost":          {"write P write cut refused refused abort init write commit", 1},
+		"all its records are lost":           {"P write cut refused abort init write commit", 0},
+		"it follows an abort that is lost":   {"write P abort write cut refused abort", 1},
+		"the coordinator lost its beginning": {"write commit P C write cut fenced refused init write commit", 0},
+		"it was marking the one before":      {"write commit+C P write cut restart fenced refused init write commit", 0},
+		"it knows only the one before":       {"write C commit P write cut restart fenced refused init write commit", 0},
+		"it begins after the gap":            {"write commit P cut write commit", 0},
+		"it adds a partition after the gap":  {"write commit P cut pause add commit", 0},
+		"it is open at a later restart":      {"write commit P cut write restart commit", 0},
+	} {
+		t.Run(name, func(t *testing.T) { runPowerCut(t, c.steps, c.aborted) })
+		t.Run(name+", with bumps", func(t *testing.T) { runPowerCut(t, "bumps "+c.steps, c.aborted) })
+	}
+}
+
+func TestACommitWaitsForAnOfflinePartition(t *testing.T) {
+	tier.Medium(t)
+	var offline atomic.Bool
+	n := start(t, t.TempDir(), 1000, func(e *txn.Env) {
+		toData := e.Append
+		e.Append = func(id partition.ID, a partition.Append) {
+			if offline.Load() {
+				a.Done(partition.Appended{Err: partition.ErrNotLeader})
+				return
 			}
-			log := s.data.parts[firstOrders]
-			aborted, err := log.AbortedIn(0, log.HighWatermark(), true)
-			if err != nil || len(aborted) != c.aborted || log.LastStable() != log.HighWatermark() {
-				t.Errorf("aborted are %+v, %v, and stable is %d of %d; want %d aborted and none open", aborted, err, log.LastStable(), log.HighWatermark(), c.aborted)
-			}
-		})
+			toData(id, a)
+		}
+	})
+	producer, epoch := n.init("a")
+	n.add("a", producer, epoch, 0, 1)
+	offline.Store(true)
+	done := make(chan kmsg.Response, 1)
+	n.txns.Handle(txn.Request{
+		Body: &kmsg.EndTxnRequest{TransactionalID: "a", ProducerID: producer, ProducerEpoch: epoch, Commit: true},
+		Done: func(r kmsg.Response) { done <- r },
+	})
+	if code, state := codeOf(<-done), n.state("a"); code != kerr.ConcurrentTransactions.Code || state != "Ongoing" {
+		t.Errorf("the commit has the code %d and leaves the state %s, want it to be sent again", code, state)
+	}
+	offline.Store(false)
+	if r := n.end("a", producer, epoch, true); r.ErrorCode != 0 {
+		t.Errorf("with its partitions back, the commit has the code %d", r.ErrorCode)
+	}
+}
+
+func runPowerCut(t *testing.T, steps string, wantAborted int) {
+	s := &powerCut{t: t, dataDir: t.TempDir(), coordinatorDir: t.TempDir(), version: 3}
+	s.boot("first")
+	s.producer, s.epoch = s.coordinator.init("a")
+	for step := range strings.FieldsSeq(steps) {
+		s.do(step)
+	}
+	log := s.data.parts[firstOrders]
+	aborted, err := log.AbortedIn(0, log.HighWatermark(), true)
+	if err != nil || len(aborted) != wantAborted || log.LastStable() != log.HighWatermark() {
+		t.Errorf("aborted are %+v, %v, and stable is %d of %d; want %d aborted and none open", aborted, err, log.LastStable(), log.HighWatermark(), wantAborted)
 	}
 }
 
@@ -63,12 +119,30 @@ type powerCut struct {
 	producer                int64
 	epoch, version          int16
 	sequence                uint32
+	unasked                 atomic.Bool // the partition answers inquiries as an earlier release does
 }
 
 func (s *powerCut) do(step string) {
 	switch step {
 	case "bumps":
 		s.version = 5
+	case "unasked":
+		s.unasked.Store(true)
+	case "pause": // ages are in milliseconds
+		for range 5 {
+			runtimeYield()
+		}
+	case "add":
+		s.coordinator.add("a", s.producer, s.epoch, 0)
+	case "fenced":
+		done := make(chan []int16, 1)
+		s.coordinator.txns.Add(txn.Add{
+			TransactionalID: "a", ProducerID: s.producer, Epoch: s.epoch, Partitions: []partition.ID{{Topic: "orders", Index: 1}},
+			Done: func(codes []int16) { done <- codes },
+		})
+		if codes := <-done; codes[0] != kerr.ProducerFenced.Code {
+			s.t.Fatalf("adding a partition has the code %d, want the producer fenced", codes[0])
+		}
 	case "init":
 		s.producer, s.epoch = s.coordinator.init("a")
 		s.sequence = 0
@@ -85,7 +159,7 @@ func (s *powerCut) do(step string) {
 		s.dataDir = s.copyOf(s.data)
 	case "C":
 		s.coordinatorDir = s.copyOf(s.coordinator)
-	case "cut":
+	case "cut", "restart":
 		s.coordinator.stop()
 		s.data.stop()
 		s.boot("second")
@@ -99,7 +173,14 @@ func (s *powerCut) boot(id string) {
 	options := persistence.Options{Flush: persistence.Interval(time.Hour), BootID: id, SkipChild: true}
 	var toData func(partition.ID, partition.Append)
 	s.data = startWith(s.t, s.dataDir, options, 0, func(e *txn.Env) { toData = e.Append })
-	s.coordinator = startWith(s.t, s.coordinatorDir, options, 1000, func(e *txn.Env) { e.Append = toData })
+	s.coordinator = startWith(s.t, s.coordinatorDir, options, 1000, func(e *txn.Env) {
+		e.Append = func(id partition.ID, a partition.Append) {
+			if a.Origin == producers.Inquiry && s.unasked.Load() {
+				a.Origin++ // one that this release does not know
+			}
+			toData(id, a)
+		}
+	})
 }
 
 func (s *powerCut) copyOf(n *node) string {
@@ -134,7 +215,7 @@ func (s *powerCut) end(commit, refused bool) {
 	if refused != (r.ErrorCode != 0) {
 		s.t.Fatalf("EndTxn has the error code %d; want it refused: %v", r.ErrorCode, refused)
 	}
-	if r.ProducerEpoch != s.epoch {
+	if !refused && r.ProducerEpoch != s.epoch {
 		s.epoch, s.sequence = r.ProducerEpoch, 0
 	}
 }

@@ -162,7 +162,7 @@ func (c *Coordinator) bump(now int64, q *Request, m *kmsg.InitProducerIDRequest,
 // give answers with the id and epoch of next when the log has them.
 func (c *Coordinator) give(now int64, q *Request, m *kmsg.InitProducerIDRequest, t *transaction, next value) {
 	next.timeout, next.updated, next.started, next.next = m.TransactionTimeoutMillis, now, -1, noProducer
-	next.partitions = nil
+	next.partitions, next.fenced = nil, false
 	next.imported = t.imported.advanced(importFenced)
 	c.write(t, next, func(v *value, code int16) {
 		if code != 0 {

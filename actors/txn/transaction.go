@@ -71,6 +71,9 @@ type value struct {
 
 	imported *imported // nil without an outcome from another cluster
 	history  history   // of this epoch
+	// fenced: a gap in the log may hide how the producer's current transaction began. It may not
+	// add to that or commit it. An InitProducerId ends this, as does an abort that bumps the epoch.
+	fenced bool
 }
 
 // later is v with its times so many ms later.
@@ -107,6 +110,9 @@ func (v *value) with(list []Partition) []Partition {
 // the answer, could not ask again.
 const tagLastEpoch = 1000
 
+// tagFenced is an empty field, which earlier releases skip.
+const tagFenced = 1003
+
 const keyVersion = 0
 
 func encodeKey(id string) []byte {
@@ -135,6 +141,9 @@ func (v *value) encode() []byte {
 	}
 	if v.history.decided != 0 || len(v.history.aborts) > 0 {
 		m.UnknownTags.Set(tagHistory, v.history.encode())
+	}
+	if v.fenced {
+		m.UnknownTags.Set(tagFenced, nil)
 	}
 	return m.AppendTo(nil)
 }
@@ -169,6 +178,9 @@ func decodeValue(b []byte) (value, error) {
 	m.UnknownTags.Each(func(tag uint32, b []byte) {
 		if tag == tagLastEpoch && len(b) == 2 {
 			v.last = int16(binary.BigEndian.Uint16(b))
+		}
+		if tag == tagFenced {
+			v.fenced = true
 		}
 		if tag == tagHistory {
 			v.history = decodeHistory(b)

@@ -34,6 +34,11 @@ type Checker struct {
 	StoredAt  func(record.Offset) int64 // see partitionlog.Index
 	Expiry    func() time.Duration      // producer.id.expiration.ms; nil: unlimited
 
+	// LastGapEnd is 0 without a gap. It includes the holes of a repair, and the gaps of earlier releases.
+	LastGapEnd func() record.Offset
+	// GapKnownAt is a time, in ms since the epoch, at which the log had all its gaps.
+	GapKnownAt int64
+
 	// SkippedTo ends the gap of this leader, which takes appends before it has applied that.
 	SkippedTo record.Offset
 	blanksTo  record.Offset // the end of the last blank batch that this replica has applied
@@ -44,6 +49,9 @@ type Checker struct {
 func (c *Checker) Check(b record.Batch, o partitionlog.Origin, g partitionlog.Guard, base, stable record.Offset, now int64) (dup record.Offset, err error) {
 	c.Table.Mu.Lock()
 	defer c.Table.Mu.Unlock()
+	if o == Inquiry {
+		return c.answer(b, now)
+	}
 	found, err := c.Table.State.Check(b, o, g)
 	if errors.Is(err, partitionlog.ErrOutOfOrder) && o == partitionlog.Client && c.compactedTo() > 0 {
 		err = c.Table.State.CheckRelearned(b, err, func(last record.Offset) bool { return c.expiredAt(last, now) })
