@@ -81,6 +81,8 @@ type transaction struct {
 	stale   bool // value precedes an offset gap, so later ones may be lost
 	// lostEpochs: no producer was initialized since an offset gap, so partitions may know later epochs.
 	lostEpochs bool
+	// answered is value.firsts for the commit that is being handled.
+	answered []int32
 
 	at   int64 // in the timers: when something is to be done
 	slot int   // in the timers; -1: nothing is

@@ -120,6 +120,9 @@ func (c *Coordinator) decide(now int64, q *Request, m *kmsg.EndTxnRequest, t *tr
 	next := t.value
 	next.state, next.updated, next.version = prepared(m.Commit), now, version
 	next.history.decide(now + c.ahead)
+	if version < versionBumps {
+		next.firsts = t.answered
+	}
 	next.imported = t.imported.advanced(importOlder)
 	if t.state != Ongoing {
 		next.started, next.partitions = now, nil
@@ -169,7 +172,7 @@ func (c *Coordinator) mark(now int64, t *transaction) {
 		}
 		var hint producers.MarkerHint
 		if t.state == PrepareCommit && t.version < versionBumps {
-			hint = producers.MarkerHint{LastAbort: t.history.aborts[m.Partition], Stale: t.stale}
+			hint = producers.MarkerHint{LastAbort: t.history.aborts[m.Partition], Stale: t.stale, First: t.firstIn(m.Partition)}
 		}
 		c.put(Marker{
 			ID: t.id, Partition: m.Partition, Producer: t.producer, Epoch: t.epoch,
@@ -210,7 +213,7 @@ func (c *Coordinator) Marked(now int64, m Marker, done bool) {
 // complete writes that the transaction is over.
 func (c *Coordinator) complete(now int64, t *transaction) {
 	next := t.value
-	next.state, next.updated, next.partitions = CompleteAbort, now, nil
+	next.state, next.updated, next.partitions, next.firsts = CompleteAbort, now, nil, nil
 	if t.state == PrepareCommit {
 		next.state = CompleteCommit
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/actors/txn"
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/storetest"
 )
@@ -65,6 +66,12 @@ func TestNoCommitIsAcknowledgedThatMayLackRecords(t *testing.T) {
 	}
 }
 
+func TestACommitInFlightKeepsItsOutcomeThoughTheMarkerBeforeIsTrimmed(t *testing.T) {
+	tier.Long(t)
+	t.Run("its marker is lost", func(t *testing.T) { runPowerCut(t, "write commit trim write P commit+C cut", 0) })
+	t.Run("a later transaction is open", func(t *testing.T) { runPowerCut(t, "write commit+C trim write P abort cut", 1) })
+}
+
 func TestACommitWaitsForAnOfflinePartition(t *testing.T) {
 	tier.Medium(t)
 	var offline atomic.Bool
@@ -103,7 +110,7 @@ func runPowerCut(t *testing.T, steps string, wantAborted int) {
 		s.do(step)
 	}
 	log := s.data.parts[firstOrders]
-	aborted, err := log.AbortedIn(0, log.HighWatermark(), true)
+	aborted, err := log.AbortedIn(log.LogStart(), log.HighWatermark(), true)
 	if err != nil || len(aborted) != wantAborted || log.LastStable() != log.HighWatermark() {
 		t.Errorf("aborted are %+v, %v, and stable is %d of %d; want %d aborted and none open", aborted, err, log.LastStable(), log.HighWatermark(), wantAborted)
 	}
@@ -131,6 +138,12 @@ func (s *powerCut) do(step string) {
 	case "pause": // ages are in milliseconds
 		for range 5 {
 			runtimeYield()
+		}
+	case "trim":
+		done := make(chan error, 1)
+		s.data.parts[firstOrders].DeleteRecords(partitionlog.HighWatermark, func(_ record.Offset, err error) { done <- err })
+		if err := <-done; err != nil {
+			s.t.Fatal(err)
 		}
 	case "add":
 		s.coordinator.add("a", s.producer, s.epoch, 0)

@@ -78,7 +78,11 @@ func (a *Actor) inquired(x *inquiry) {
 		a.logic.refuse(x.request, code)
 		return
 	}
+	for _, r := range x.answers {
+		x.t.answered = append(x.t.answered, producers.Fingerprint(r.Base))
+	}
 	a.logic.Handle(a.now(), x.request)
+	x.t.answered = nil
 }
 
 // refusal is the code that refuses the commit, or 0.

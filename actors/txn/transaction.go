@@ -74,6 +74,8 @@ type value struct {
 	// fenced: a gap in the log may hide how the producer's current transaction began. It may not
 	// add to that or commit it. An InitProducerId ends this, as does an abort that bumps the epoch.
 	fenced bool
+	// firsts has, while a commit that keeps its epoch is marked, a producers.Fingerprint for each of partitions.
+	firsts []int32
 }
 
 // later is v with its times so many ms later.
@@ -94,6 +96,14 @@ func (v *value) has(p Partition) bool {
 	return found
 }
 
+// firstIn is 0 if it is unknown where the transaction begins in p.
+func (v *value) firstIn(p Partition) int32 {
+	if i, found := slices.BinarySearchFunc(v.partitions, p, compare); found && i < len(v.firsts) {
+		return v.firsts[i]
+	}
+	return 0
+}
+
 func (v *value) hasAll(list []Partition) bool {
 	return !slices.ContainsFunc(list, func(p Partition) bool { return !v.has(p) })
 }
@@ -112,6 +122,9 @@ const tagLastEpoch = 1000
 
 // tagFenced is an empty field, which earlier releases skip.
 const tagFenced = 1003
+
+// tagFirsts is a field that earlier releases skip.
+const tagFirsts = 1004
 
 const keyVersion = 0
 
@@ -141,6 +154,10 @@ func (v *value) encode() []byte {
 	}
 	if v.history.decided != 0 || len(v.history.aborts) > 0 {
 		m.UnknownTags.Set(tagHistory, v.history.encode())
+	}
+	if v.state == PrepareCommit && len(v.firsts) > 0 {
+		b, _ := binary.Append(nil, binary.BigEndian, v.firsts) // they have a fixed size
+		m.UnknownTags.Set(tagFirsts, b)
 	}
 	if v.fenced {
 		m.UnknownTags.Set(tagFenced, nil)
@@ -181,6 +198,10 @@ func decodeValue(b []byte) (value, error) {
 		}
 		if tag == tagFenced {
 			v.fenced = true
+		}
+		if tag == tagFirsts {
+			v.firsts = make([]int32, len(b)/4)
+			_, _ = binary.Decode(b, binary.BigEndian, v.firsts) // b is long enough
 		}
 		if tag == tagHistory {
 			v.history = decodeHistory(b)

@@ -141,7 +141,7 @@ func (c *Checker) guardAcrossGap(b record.Batch, o partitionlog.Origin, base, st
 		return fmt.Errorf("%w: offsets were lost since producer %d began its transaction at %d; abort it", refusal, p.ID, p.TxnFirst)
 	}
 	marker, err := partitionlog.ParseMarker(b)
-	if !marker.Commit {
+	if !marker.Commit || hintOf(b).First == Fingerprint(p.TxnFirst) {
 		return err
 	}
 	previous, err := c.markerAt(p.LastMarker())
