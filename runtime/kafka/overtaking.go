@@ -13,7 +13,8 @@ import (
 // A partition lets an unknown producer begin at any sequence, and does not hear of the batches that
 // the gateway refuses. So the batch that was sent behind a refused one could take its place, and
 // librdkafka takes its acknowledgement for that of both. It gets the same retriable error instead,
-// and the client sends both again in order.
+// and the client sends both again in order. Behind one that is too large, it gets the error that the
+// partition would give a known producer.
 
 // retriesMax bounds the retries that one connection awaits.
 const retriesMax = 4096
@@ -75,7 +76,11 @@ func (a *awaitedRetries) step(key retryKey, b record.Batch, refusal error) error
 			refusal = fmt.Errorf("%w: the batch before this one was refused; send both again", kerr.ErrorForCode(code))
 		}
 	}
-	if kerr.IsRetriable(kerr.ErrorForCode(code)) && len(*a) < retriesMax {
+	if code == kerr.MessageTooLarge.Code { // Java's client splits it, and sends it again
+		code = kerr.OutOfOrderSequenceNumber.Code
+	}
+	resent := code == kerr.OutOfOrderSequenceNumber.Code || kerr.IsRetriable(kerr.ErrorForCode(code))
+	if resent && len(*a) < retriesMax {
 		if *a == nil {
 			*a = awaitedRetries{}
 		}

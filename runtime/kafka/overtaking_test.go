@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
 )
 
@@ -50,5 +51,27 @@ func TestNoBatchOvertakesOneThatTheGatewayHasRefused(t *testing.T) {
 		// The retries went another way, as they do while another node leads.
 		want(hasty, version, request(producer, 42, 0), 0)
 		want(hasty, version, request(producer, 43, 0), 0)
+	}
+}
+
+func TestNoBatchOvertakesOneThatIsTooLarge(t *testing.T) {
+	var retries awaitedRetries
+	for i, step := range []struct {
+		sequence uint32
+		refusal  error
+		want     int16
+	}{
+		{0, partition.ErrTooLarge, kerr.MessageTooLarge.Code},
+		{1, nil, kerr.OutOfOrderSequenceNumber.Code},
+		{2, nil, kerr.OutOfOrderSequenceNumber.Code},
+		{0, nil, 0},
+		{1, nil, 0},
+	} {
+		b := batchOf("order")
+		binary.BigEndian.PutUint64(b[43:], 7)
+		binary.BigEndian.PutUint32(b[53:], step.sequence)
+		if got := codeOf(retries.step(retryKey{topic: "orders"}, b, step.refusal)); got != step.want {
+			t.Errorf("batch %d has the code %d, want %d", i, got, step.want)
+		}
 	}
 }
