@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -36,6 +37,9 @@ func newSecondMove(t *testing.T) *secondMove {
 		m.old.create(topic, 1)
 	}
 	m.old.tool("topic alter in.stamped --config message.timestamp.type=LogAppendTime")
+	m.old.node.Stop()
+	harness.CopyDir(t, m.old.node.Data(), filepath.Join(m.old.node.Dir, "snapshot"))
+	m.old.node.Start()
 	m.write(m.old, 2, movedTopics...)
 	m.here.sluice(0, "mirrors 4 topics", "link create old --from "+m.old.addr)
 	m.here.until("link verify old", "equal on both sides")
@@ -154,6 +158,44 @@ func TestOwnReadersSkipNothingIfAPromotedTopicIsCopiedAgainWithoutARollback(t *t
 	m.copyAgain()
 	m.await()
 	m.here.until("health", "has no exact match there")
+}
+
+// revertSource puts the source back to before its first record, and reuses its offsets.
+func (m *secondMove) revertSource() {
+	n := m.old.node
+	n.Stop()
+	harness.Must(m.old.t, errors.Join(os.RemoveAll(n.Data()), os.Rename(filepath.Join(n.Dir, "snapshot"), n.Data())))
+	n.Start()
+	m.write(m.old, 20, movedTopics...)
+}
+
+func TestOwnReadersSkipNothingOfASourceThatIsBackAtASnapshot(t *testing.T) {
+	for _, when := range []string{"after a rollback", "before a rollback", "without a rollback"} {
+		t.Run(when, func(t *testing.T) {
+			m := newSecondMove(t)
+			m.write(m.here, 3, movedTopics...)
+			m.await()
+			var mayRepeat []string
+			switch when {
+			case "after a rollback":
+				m.here.sluice(0, "", "link rollback old --force --allow-active-groups")
+				m.revertSource()
+			case "before a rollback":
+				m.revertSource()
+				m.here.sluice(0, "", "link rollback old --force --allow-active-groups")
+				for reader := range readersOfMoved {
+					for _, topic := range movedTopics {
+						mayRepeat = append(mayRepeat, reader+" "+topic)
+					}
+				}
+			default:
+				m.revertSource()
+				m.here.tool("topic delete " + strings.Join(movedTopics, " ") + " --yes")
+			}
+			m.copyAgain()
+			m.await(mayRepeat...)
+		})
+	}
 }
 
 func TestAChannelWithLatestSkipsNothingOfACopyThatLacksItsGroupsOffset(t *testing.T) {

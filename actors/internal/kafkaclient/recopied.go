@@ -21,6 +21,9 @@ type relocated struct {
 	at      Position
 	repeats bool
 	check   check
+	anchor  topiccopy.Anchor
+	// reused says that the source has lost records, so that its groups' offsets may be too high as well.
+	reused bool
 }
 
 // check is what the present copy must show for a position to hold.
@@ -34,6 +37,8 @@ const (
 	// noEarlierEpoch is for a checkpoint that names no copy, where no other copy is on record either.
 	// A promotion raises the leader epoch, and its copy back does not.
 	noEarlierEpoch
+	// sameAnchor is for a position that a topiccopy.Shift has given: the copy must have its last record.
+	sameAnchor
 )
 
 // relocate returns false if at is known to lie in the present copy. live says that it is not a checkpoint.
@@ -58,7 +63,10 @@ func relocate(at Position, partition int32, now topiccopy.Copy, live bool) (relo
 	}
 	low, high := shift.Bounds(at.Offset)
 	start := shift.StartAt(low, low == high && at.Offset <= shift.End)
-	return relocated{at: at.at(start.Offset, none), repeats: start.Repeats || start.SkipTo > 0}, true
+	if shift.Last.End > 0 { // the markers and aborted records after it may have given way to others
+		start.Offset = min(start.Offset, shift.Last.End)
+	}
+	return relocated{at: at.at(start.Offset, none), repeats: start.Repeats || start.SkipTo > 0, check: sameAnchor, anchor: shift.Last}, true
 }
 
 // describeAssigned returns the histories of newly assigned topics. It fails while one is unknown
@@ -139,7 +147,7 @@ func (c *Consumer) checkCopied(ctx context.Context, moves map[Partition]relocate
 	for partition, to := range moves {
 		start, startErr := listed(starts, startsErr, partition)
 		end, endErr := listed(ends, endsErr, partition)
-		if err := cmp.Or(startErr, endErr, histories[partition.Topic].Copy.Await(partition.Topic, partition.Index, end, to.at.Offset)); err != nil {
+		if err := cmp.Or(startErr, endErr, histories[partition.Topic].Copy.Await(partition.Topic, partition.Index, end, max(to.at.Offset, to.anchor.End))); err != nil {
 			return err
 		}
 		offset := to.probe()
@@ -155,7 +163,7 @@ func (c *Consumer) checkCopied(ctx context.Context, moves map[Partition]relocate
 	for partition, to := range moves {
 		start, end := starts[partition.Topic][partition.Index].Offset, ends[partition.Topic][partition.Index].Offset
 		if to.at.Offset > end || to.at.Offset > start && !to.holds(found[partition]) {
-			moves[partition] = relocated{at: to.at.at(start, none), repeats: true}
+			moves[partition] = relocated{at: to.at.at(start, none), repeats: true, reused: to.contradicted(found[partition], end)}
 		} else if to.check == noEarlierEpoch {
 			delete(moves, partition)
 		}
@@ -168,6 +176,8 @@ func (to relocated) probe() int64 {
 	switch {
 	case to.check == noEarlierEpoch: // the epoch may be that of the log's end, and not of a record
 		return to.at.Offset
+	case to.check == sameAnchor && to.anchor.End > 0:
+		return to.anchor.End - 1
 	case to.at.Sum != 0:
 		return to.at.Offset - 1
 	}
@@ -179,11 +189,18 @@ func (to relocated) holds(r *kgo.Record) bool {
 	switch {
 	case to.check == noEarlierEpoch:
 		return r == nil || r.LeaderEpoch >= to.at.Epoch
+	case to.check == sameAnchor:
+		return to.anchor.Is(r)
 	case r == nil || r.Offset >= to.at.Offset:
 		return to.check != sameRecord
 	}
 	// The client finds where a later epoch diverges, but a source that has gone back to a disk snapshot reuses them.
-	return r.LeaderEpoch > to.at.Epoch || to.at.After(r) == to.at
+	return to.check == noOtherRecord && r.LeaderEpoch > to.at.Epoch || to.at.After(r) == to.at
+}
+
+// contradicted reports whether a position that does not hold lacks its record for another reason than compaction.
+func (to relocated) contradicted(r *kgo.Record, end int64) bool {
+	return (to.check == sameRecord || to.check == sameAnchor) && (to.probe() >= end || r != nil && r.Offset == to.probe())
 }
 
 // firstRecords reads one record or marker from each of count offsets. It leaves out a partition that has
@@ -216,7 +233,7 @@ func (c *Consumer) firstRecords(ctx context.Context, from map[string]map[int32]k
 // followsGroup reports whether the group counts, and not a relocated position. The link has translated
 // the group's offset, but a running member may have read on since the rollback.
 func followsGroup(to relocated, group int64, change groupChange, live bool) bool {
-	return change == otherGroup || group != none && change.overrides() && (!live || group > to.at.Offset)
+	return change == otherGroup || !to.reused && group != none && change.overrides() && (!live || group > to.at.Offset)
 }
 
 // resumeInCopy moves a partition into the present copy. c.mu is held.

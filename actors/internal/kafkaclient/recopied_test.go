@@ -11,6 +11,8 @@ import (
 func TestAPositionOfAnEarlierCopyNeverPassesOverRecords(t *testing.T) {
 	now := topiccopy.Copy{Created: 3}
 	now.Earlier = []topiccopy.Earlier{{Created: 1, Shifts: []topiccopy.Shift{{Equal: 10, End: 30, SourceEnd: 20}}}}
+	last := topiccopy.Anchor{End: 19, Sum: 1} // a marker follows it
+	now.Earlier = append(now.Earlier, topiccopy.Earlier{Created: 4, Shifts: []topiccopy.Shift{{Equal: 20, End: 20, SourceEnd: 20, Last: last}}})
 	for _, c := range []struct {
 		name         string
 		copy, offset int64
@@ -19,9 +21,10 @@ func TestAPositionOfAnEarlierCopyNeverPassesOverRecords(t *testing.T) {
 	}{
 		{name: "the present copy", copy: 3, offset: 30},
 		{name: "no link had made the topic", offset: 30, live: true},
-		{name: "an earlier release", offset: 30, want: relocated{at: Position{Offset: 20, Epoch: none, Copy: 3}}},
-		{name: "the end", copy: 1, offset: 30, want: relocated{at: Position{Offset: 20, Epoch: none, Copy: 3}}},
-		{name: "the middle", copy: 1, offset: 28, want: relocated{at: Position{Offset: 18, Epoch: none, Copy: 3}, repeats: true}},
+		{name: "an earlier release", offset: 30, want: relocated{at: Position{Offset: 20, Epoch: none, Copy: 3}, check: sameAnchor}},
+		{name: "the end", copy: 1, offset: 30, want: relocated{at: Position{Offset: 20, Epoch: none, Copy: 3}, check: sameAnchor}},
+		{name: "the middle", copy: 1, offset: 28, want: relocated{at: Position{Offset: 18, Epoch: none, Copy: 3}, check: sameAnchor, repeats: true}},
+		{name: "after the last record", copy: 4, offset: 20, want: relocated{at: Position{Offset: 19, Epoch: none, Copy: 3}, check: sameAnchor, anchor: last}},
 		{name: "never promoted", copy: 2, offset: 28, want: relocated{at: Position{Offset: 28, Epoch: 7, Copy: 3}}},
 	} {
 		if got, _ := relocate(Position{Offset: c.offset, Epoch: 7, Copy: c.copy}, 0, now, c.live); got != c.want {
@@ -39,7 +42,8 @@ func TestAnotherRecordInTheSameLeaderEpochShowsAnotherLog(t *testing.T) {
 		t.Error("only another record at the same offset may move the position")
 	}
 	to.check = sameRecord
-	if !to.holds(&read) || to.holds(&compacted) || to.holds(nil) {
+	other.LeaderEpoch++
+	if !to.holds(&read) || to.holds(&other) || to.holds(&compacted) || to.holds(nil) {
 		t.Error("in a second copy, only the same record may keep the position")
 	}
 }
@@ -61,5 +65,15 @@ func TestTheGroupCountsInANewCopyOnlyIfOthersHaveCommitted(t *testing.T) {
 		if got := followsGroup(to, c.group, c.change, c.live); got != c.want {
 			t.Errorf("%+v: got %t", c, got)
 		}
+	}
+}
+
+func TestAGroupsOffsetDoesNotCountWhereTheSourceHasLostRecords(t *testing.T) {
+	to := relocated{check: sameAnchor, anchor: topiccopy.Anchor{End: 10, Sum: 1}}
+	if !to.contradicted(&kgo.Record{Offset: 9}, 20) || !to.contradicted(nil, 9) || to.contradicted(&kgo.Record{Offset: 12}, 20) {
+		t.Error("another record or a shorter log shows a loss, and a record that is compacted away does not")
+	}
+	if lost := (relocated{reused: true}); followsGroup(lost, 15, offsetMoved, false) || !followsGroup(lost, 15, otherGroup, false) {
+		t.Error("after a loss, only another group's offset may count")
 	}
 }

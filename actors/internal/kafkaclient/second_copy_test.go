@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
@@ -19,9 +20,14 @@ import (
 var firstOfT = kafkaclient.Partition{Topic: "t"}
 
 // secondCopy follows the copy 1, which had a marker after its only record.
-var secondCopy = &topiccopy.Copy{Created: 2, Origins: topiccopy.Origins{
-	Earlier: []topiccopy.Earlier{{Created: 1, Shifts: []topiccopy.Shift{{End: 2, SourceEnd: 1}}}},
-}}
+func (c *cluster) secondCopy() *topiccopy.Copy {
+	client := c.client(kgo.ConsumeTopics("t"))
+	defer client.Close()
+	only := client.PollRecords(context.Background(), 1).Records()[0]
+	return &topiccopy.Copy{Created: 2, Origins: topiccopy.Origins{
+		Earlier: []topiccopy.Earlier{{Created: 1, Shifts: []topiccopy.Shift{{End: 2, SourceEnd: 1, Last: topiccopy.AnchorOf(only)}}}},
+	}}
+}
 
 // describeCopy has the broker describe t as what is stored in the result, or refuse with refusal while that is nil.
 func (c *cluster) describeCopy(refusal *kerr.Error) *atomic.Pointer[topiccopy.Copy] {
@@ -52,7 +58,7 @@ func TestAPositionFromAnotherClusterHoldsInASecondCopyAcrossRestarts(t *testing.
 			m.wants("a b c")
 			m.stop()
 
-			c.describeCopy(kerr.UnknownTopicOrPartition).Store(secondCopy)
+			c.describeCopy(kerr.UnknownTopicOrPartition).Store(c.secondCopy())
 			config.Checkpoints, config.CommitLog = m.positions, filepath.Join(t.TempDir(), "commits")
 			c.must(os.WriteFile(config.CommitLog, []byte(`{"t/0":{"before":3,"now":3,"cluster":"the source"}}`), 0o600))
 			if stored {
@@ -111,6 +117,23 @@ func TestACheckpointOfAnEarlierReleaseNoticesACopyThatIsNotOnRecord(t *testing.T
 			config := c.config()
 			config.Checkpoints = map[kafkaclient.Partition]kafkaclient.Position{firstOfT: {Offset: 2, Epoch: epoch}}
 			c.produce("t", 0, "a b c")
+			c.join(config).wants(want)
+		})
+	}
+}
+
+func TestAShiftedPositionHoldsOnlyInACopyThatHasTheSourcesLastRecord(t *testing.T) {
+	for _, same := range []bool{true, false} {
+		scenario(t, func(_ *testing.T, c *cluster) {
+			c.produce("t", 0, "a b c")
+			now, want := c.secondCopy(), "b c"
+			if !same {
+				now.Earlier[0].Shifts[0].Last.Sum++
+				want = "a b c"
+			}
+			c.describeCopy(kerr.UnknownTopicOrPartition).Store(now)
+			config := c.config()
+			config.Checkpoints = map[kafkaclient.Partition]kafkaclient.Position{firstOfT: {Offset: 2, Epoch: -1, Copy: 1}}
 			c.join(config).wants(want)
 		})
 	}

@@ -20,7 +20,7 @@ func TestRecordsWaitUntilTheirCopyIsKnown(t *testing.T) {
 		now.Store(nil)
 		c.produce("t", 0, "c")
 		m.wants("")
-		now.Store(secondCopy)
+		now.Store(c.secondCopy())
 		m.wants("b c")
 	})
 }
@@ -32,7 +32,7 @@ func TestACheckpointOfAnEarlierReleaseWaitsUntilTheCopyIsKnown(t *testing.T) {
 		c.produce("t", 0, "a b c")
 		m := c.join(config)
 		m.wants("")
-		now.Store(secondCopy)
+		now.Store(c.secondCopy())
 		m.wants("b c")
 	})
 }

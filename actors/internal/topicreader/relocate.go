@@ -46,10 +46,10 @@ func (r relocation) needs() int64 {
 	if r.presumed {
 		return r.first.From + 1
 	}
-	if _, high := r.shift.Bounds(r.position); r.wentBack() {
-		return high
+	if r.wentBack() {
+		return r.shift.SourceEnd
 	}
-	return r.position
+	return max(r.position, r.shift.SourceEnd)
 }
 
 func (r relocation) decide() (topiccopy.Start, error) {
@@ -73,15 +73,42 @@ func (r relocation) decide() (topiccopy.Start, error) {
 	inPlace := found != nil && found.Offset == r.last.Offset
 	same := inPlace && r.last.equals(found)
 	switch {
-	case same && found.LeaderEpoch == r.last.Epoch && r.position <= r.end:
+	case same && r.position <= r.end && (found.LeaderEpoch == r.last.Epoch || r.position <= r.shift.Equal && !hasAppendTime(found)):
+		return r.afterLast()
 	case r.promoted && r.position > r.shift.End && r.shift.SourceEnd <= r.end: // the source may lack its last records
-		return r.shift.StartAt(r.shift.SourceEnd, false), nil
+		return r.ifAnchored(r.shift.StartAt(r.shift.SourceEnd, false))
 	case r.position > r.end, inPlace && !same, found != nil && !inPlace && found.LeaderEpoch > r.last.Epoch:
 		return r.diverged()
 	case r.again && !inPlace && r.position > r.start && (r.last.Run > 0 || !r.promoted): // nothing shows that the log is the same
 		return r.diverged()
+	case r.promoted:
+		return r.ifAnchored(topiccopy.Start{Offset: r.position})
 	}
 	return topiccopy.Start{Offset: r.position}, nil // compaction or retention may have removed the record
+}
+
+// afterLast is for a log that has the last record. It may have others where the position has passed aborted ones.
+func (r relocation) afterLast() (topiccopy.Start, error) {
+	if r.position == r.last.Offset+1 || !r.again {
+		return topiccopy.Start{Offset: r.position}, nil
+	}
+	found, err := r.log.lastBefore(r.position)
+	if found != nil && found.Offset > r.last.Offset {
+		return topiccopy.Start{Offset: r.last.Offset + 1, Repeats: true}, err
+	}
+	return topiccopy.Start{Offset: r.position}, err
+}
+
+// ifAnchored returns a start that rests on the shift alone, if the log is the one that the shift describes.
+func (r relocation) ifAnchored(start topiccopy.Start) (topiccopy.Start, error) {
+	if max(start.Offset, start.SkipTo) <= r.start { // it passes over nothing
+		return start, nil
+	}
+	found, err := r.log.lastBefore(min(r.shift.SourceEnd, r.end))
+	if !r.shift.Last.Is(found) {
+		return r.fromStart(), err
+	}
+	return start, err
 }
 
 func (r relocation) fromStart() topiccopy.Start {
@@ -91,9 +118,6 @@ func (r relocation) fromStart() topiccopy.Start {
 // beginsOtherwise reports whether the log has another record where the position's leader epoch began.
 // Compaction and retention cannot cause that. A promotion raises the epoch, and its copy back does not.
 func (r relocation) beginsOtherwise() (other bool, err error) {
-	if r.first == nil {
-		return false, nil
-	}
 	err = r.log.search(max(r.start, r.first.From), min(r.position, r.end), func(found *kgo.Record) bool {
 		other = found.LeaderEpoch < r.first.Epoch || found.Offset == r.first.From && recordSum(found) != r.first.Sum
 		return false
@@ -103,18 +127,13 @@ func (r relocation) beginsOtherwise() (other bool, err error) {
 
 // diverged is for a log that may have other records before the position.
 func (r relocation) diverged() (topiccopy.Start, error) {
-	if r.last.Run == 0 || r.promoted {
+	// A source that is back at a disk snapshot reuses leader epochs, which can look like a truncation.
+	if r.last.Run == 0 || r.promoted || r.again {
 		return r.fromStart(), nil
 	}
 	end, err := r.log.epochEnd(r.last.Epoch)
 	if err != nil || end < 0 || end > r.last.Offset {
 		return r.fromStart(), err
-	}
-	if r.again { // a truncation begins a later epoch, while a source that is back at a snapshot reuses one
-		other, err := r.beginsOtherwise()
-		if err != nil || other || end == r.end {
-			return r.fromStart(), err
-		}
 	}
 	return topiccopy.Start{Offset: end}, nil
 }
@@ -126,11 +145,12 @@ func (r relocation) translate() (topiccopy.Start, error) {
 		return r.diverged()
 	}
 	if r.last.Run == 0 || low == high && r.shift.Late > 0 { // late writes may follow the record
-		return r.shift.StartAt(low, low == high), nil
+		return r.ifAnchored(r.shift.StartAt(low, low == high))
 	}
 	var run lastRecord
 	var matches []int64 // the first two
 	var seen int64
+	var certain bool // other records can have the same content, but hardly the same timestamp too
 	err := r.log.search(max(r.start, low-r.last.Run), high, func(found *kgo.Record) bool {
 		if run.count(found); found.Offset < low-1 {
 			return true
@@ -139,7 +159,7 @@ func (r relocation) translate() (topiccopy.Start, error) {
 			return true
 		}
 		if !hasAppendTime(found) && run.Run >= r.last.Run {
-			matches = []int64{found.Offset}
+			matches, certain = []int64{found.Offset}, true
 			return false
 		}
 		matches = append(matches[:min(len(matches), 1)], found.Offset)
@@ -148,10 +168,12 @@ func (r relocation) translate() (topiccopy.Start, error) {
 	switch {
 	case err != nil:
 		return topiccopy.Start{}, err
+	case certain:
+		return r.shift.StartAt(matches[0]+1, true), nil
 	case len(matches) > 0:
-		return r.shift.StartAt(matches[0]+1, len(matches) == 1), nil
+		return r.ifAnchored(r.shift.StartAt(matches[0]+1, len(matches) == 1))
 	case seen > high-low: // other records have every offset that it could have
-		return topiccopy.Start{Offset: r.shift.Equal, Repeats: true}, nil
+		return r.ifAnchored(topiccopy.Start{Offset: r.shift.Equal, Repeats: true})
 	}
-	return r.shift.StartAt(low, low == high), nil
+	return r.ifAnchored(r.shift.StartAt(low, low == high))
 }

@@ -53,10 +53,18 @@ func (l textLog) epochEnd(epoch int32) (int64, error) {
 	return l[len(l)-1].Offset + 1, nil
 }
 
+// anchored returns s for a source that has text.
+func anchored(s topiccopy.Shift, text string) *topiccopy.Shift {
+	log, _ := parseLog(text)
+	s.Last = topiccopy.AnchorOf(log[len(log)-1])
+	return &s
+}
+
 func TestAPositionFindsItsRecordInANewCopy(t *testing.T) {
 	type shift = topiccopy.Shift
 	type start = topiccopy.Start
-	rolledBack := &shift{Equal: 2, End: 10, SourceEnd: 6}
+	rolledBack := anchored(shift{Equal: 2, End: 10, SourceEnd: 6}, "abcdef")
+	promoted := anchored(topiccopy.Unshifted(2), "ab")
 	for _, c := range []struct {
 		name, read, now string
 		shift           *shift
@@ -74,12 +82,18 @@ func TestAPositionFindsItsRecordInANewCopy(t *testing.T) {
 		{"in the middle", "ab|c.d.", "abcdefg", rolledBack, start{Offset: 4}},
 		{"among equal records", "ab|c.c.", "abccccc", rolledBack, start{Offset: 4}},
 		{"shifted and compacted away", "ab|c.d.", "abc.efg", rolledBack, start{Offset: 2, Repeats: true}},
-		{"the source has lost it since", "ab|c.d.e.f.", "abcxyzz", rolledBack, start{Offset: 2, Repeats: true}},
+		{"the source has lost it since", "ab|c.d.e.f.", "abcxyzz", rolledBack, start{Repeats: true}},
+		{"the source has lost it, and what preceded the promotion", "ab|c.d.e.f.", "auvwxyz", rolledBack, start{Repeats: true}},
+		{"the source has lost it, and has markers", "ab|c.d.e.", "a.x.y.z", rolledBack, start{Repeats: true}},
+		{"the source has lost only later records", "ab|c.d.", "abcdxyz", rolledBack, start{Offset: 4}},
+		{"the source has lost the late writes", "ab|c.d", "axyzzz", anchored(shift{Equal: 2, End: 5, SourceEnd: 5, Late: 1, LateFrom: 4, LateTo: 5}, "abcde"), start{Repeats: true}},
+		{"no rollback, and the source has reused offsets", "ab|cd", "axyz", promoted, start{Repeats: true}},
+		{"an earlier release has promoted it", "ab|cd", "axyz", new(topiccopy.Unshifted(2)), start{Repeats: true}},
 		{"no offset has changed", "ab|cd", "abcde", &shift{Equal: 4, End: 4, SourceEnd: 4}, start{Offset: 4}},
 		{"late writes", "ab|c.d", "abxcde", &shift{Equal: 2, End: 8, SourceEnd: 6, Late: 1, LateFrom: 2, LateTo: 3}, start{Offset: 2, SkipFrom: 3, SkipTo: 5}},
-		{"no rollback", "ab|cd", "abxyz", new(topiccopy.Unshifted(2)), start{Offset: 2, Repeats: true}},
-		{"no rollback, and a shorter source", "ab|cd", "ab", new(topiccopy.Unshifted(2)), start{Offset: 2, Repeats: true}},
-		{"a successor has the promoted records", "ab|cd", "ab|cd|e", new(topiccopy.Unshifted(2)), start{Offset: 4}},
+		{"no rollback", "ab|cd", "abxyz", promoted, start{Offset: 2, Repeats: true}},
+		{"no rollback, and a shorter source", "ab|cd", "ab", promoted, start{Offset: 2, Repeats: true}},
+		{"a successor has the promoted records", "ab|cd", "ab|cd|e", promoted, start{Offset: 4}},
 	} {
 		var r relocation
 		read, position := parseLog(c.read)
@@ -133,7 +147,10 @@ func TestAPositionThatASecondCopyCannotConfirmGoesBack(t *testing.T) {
 		want            topiccopy.Start
 	}{
 		{"the same log", "abc", "abcd", topiccopy.Start{Offset: 3}},
-		{"a truncation", "abc", "a|xyz", topiccopy.Start{Offset: 1}},
+		{"a truncation", "abc", "a|xyz", repeats},
+		{"a reused epoch that looks like a truncation", "abc", "ax|yz", repeats},
+		{"the same aborted records", "ab..", "ab..c", topiccopy.Start{Offset: 4}},
+		{"records in the place of aborted ones", "ab..", "abxy", topiccopy.Start{Offset: 2, Repeats: true}},
 		{"no record at the last offset", "abc", "ax.z", repeats},
 		{"no record was delivered", "...", "wxyz", repeats},
 		{"the reused epoch is shorter", "abc", "ax", repeats},
@@ -167,9 +184,10 @@ func TestAPositionOfAnEarlierReleaseIsOfTheFirstCopy(t *testing.T) {
 	if got := relocations(values, kadm.TopicID{}, now); len(got) > 0 {
 		t.Errorf("the only copy needs %+v", got)
 	}
-	now.Earlier = []topiccopy.Earlier{{Created: 1, Shifts: []topiccopy.Shift{{Equal: 10, End: 30, SourceEnd: 20}}}}
+	source := strings.Repeat("a", 20)
+	now.Earlier = []topiccopy.Earlier{{Created: 1, Shifts: []topiccopy.Shift{*anchored(topiccopy.Shift{Equal: 10, End: 30, SourceEnd: 20}, source)}}}
 	r := relocations(values, kadm.TopicID{}, now)[0]
-	r.end = 60
+	r.log, r.end = parseLog(source + "bcd")
 	if got, err := r.decide(); got != (topiccopy.Start{Offset: 18, Repeats: true}) || err != nil {
 		t.Errorf("reading starts at %+v (%v), want 18 with repeats", got, err)
 	}

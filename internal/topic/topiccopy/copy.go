@@ -77,6 +77,9 @@ const (
 	earlierMax     = 8
 )
 
+// AnchoredMax is the most partitions of a topic that gets anchors. The shifts of more would be too large.
+const AnchoredMax = 4096
+
 // Bounded returns nil for shifts that are too large to store.
 func Bounded(shifts []Shift) []Shift {
 	if size(shifts) > shiftsBytesMax {

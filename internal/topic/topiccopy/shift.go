@@ -13,6 +13,8 @@ type Shift struct {
 	LateTo   int64 `json:"lateTo,omitempty"`
 	// Groups has the source's offset for some of those at which groups were.
 	Groups map[int64]int64 `json:"groups,omitempty"`
+	// Last is the source's last record before SourceEnd. The rest holds only in a copy that has it.
+	Last Anchor `json:"last,omitzero"`
 }
 
 // Unshifted is the Shift of a partition whose records from end on have not gone back.

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/internal/topic/topiccopy"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -67,6 +68,7 @@ func Drain(ctx context.Context, s *session.Session, state *State, mirrors []mirr
 		noteDifferences(&s.Findings, s.Node, m, d.Progress)
 		result.Shifts[m.Topic] = shifts(m, d.Progress, groups.translated)
 	}
+	d.anchor(ctx, result.Shifts)
 	var settled []controller.Object // late writes are where the clients are now
 	for _, id := range mirror.PartitionsOf(d.mirrors...) {
 		result.Records += int(d.Progress(id).Records)
@@ -274,6 +276,42 @@ func shifts(m mirror.Topic, progress func(partition.ID) Progress, translated map
 		shifts = append(shifts, s)
 	}
 	return topiccopy.Bounded(shifts)
+}
+
+// anchor gives each shift the source's last record. It empties that of a partition whose source has
+// other records below the promotion, so that its readers begin again.
+func (d *backDrain) anchor(ctx context.Context, byTopic map[string][]topiccopy.Shift) {
+	ends, promotions := cluster.Offsets{}, cluster.Offsets{}
+	for _, m := range d.mirrors {
+		for index, s := range byTopic[m.Topic] {
+			id := partition.ID{Topic: m.Topic, Index: int32(index)}
+			ends[id] = s.SourceEnd
+			if !m.Recreated(id.Index) {
+				promotions[id] = mirror.OffsetAt(m.Stable, id.Index)
+			}
+		}
+	}
+	var last, promoted map[partition.ID]topiccopy.Anchor
+	var both task.Group
+	both.Start(func() { last = d.s.Source.Anchors(ctx, ends) })
+	both.Start(func() { promoted = d.s.Source.Anchors(ctx, promotions) })
+	both.Wait()
+	for _, m := range d.mirrors {
+		list := byTopic[m.Topic]
+		for index := range list {
+			id := partition.ID{Topic: m.Topic, Index: int32(index)}
+			list[index].Last = last[id]
+			if list[index].Equal < promotions[id] || replaced(m.Anchor(id.Index), promoted[id], d.s.Compacted(m)) {
+				list[index] = topiccopy.Shift{}
+			}
+		}
+		byTopic[m.Topic] = topiccopy.Bounded(list)
+	}
+}
+
+// replaced reports whether the source's last record before the promotion shows that it has reused offsets.
+func replaced(ours, theirs topiccopy.Anchor, compacted bool) bool {
+	return ours.End > 0 && theirs.End > 0 && ours != theirs && (theirs.End >= ours.End || !compacted)
 }
 
 // checkLimits refuses the topics that have a record left to copy which the source would reject.

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/topic/topiccopy"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 	"github.com/sluicehq/sluice/runtime/internal/link/mirror"
 )
@@ -30,4 +31,14 @@ func TestANewCopyKnowsWhatThePromotedOnesShareWithTheSource(t *testing.T) {
 	next.Earlier = mirror.EarlierCopies(m.Mirror)
 	m.Mirror = next
 	want("a copy later", rolledBack)
+}
+
+func TestAnotherLastRecordBeforeThePromotionShowsReusedOffsets(t *testing.T) {
+	ours, earlier := topiccopy.Anchor{End: 9, Sum: 1}, topiccopy.Anchor{End: 7, Sum: 2}
+	if !replaced(ours, topiccopy.Anchor{End: 9, Sum: 2}, true) || !replaced(ours, earlier, false) {
+		t.Error("another record passes for ours")
+	}
+	if replaced(ours, ours, false) || replaced(ours, earlier, true) || replaced(ours, topiccopy.Anchor{}, false) || replaced(topiccopy.Anchor{}, ours, false) {
+		t.Error("compaction, retention or an unknown record passes for a loss")
+	}
 }

@@ -11,8 +11,10 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/cluster/inventory"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
+	"github.com/sluicehq/sluice/internal/topic/topiccopy"
 	"github.com/sluicehq/sluice/runtime/internal/link/cluster"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 	"github.com/sluicehq/sluice/runtime/internal/link/mirror"
@@ -152,6 +154,9 @@ func advanceMirrors(ctx context.Context, s *syncer.Turn, from, to linkapi.State)
 	var changes []controller.ObjectChange
 	var floors []inventory.Item
 	var producer int64
+	if from == linkapi.Stopping {
+		setAnchors(ctx, s.Session, mirrors, reports)
+	}
 	for _, m := range mirrors {
 		if err := session.AllReported(reports, m); err != nil {
 			stuck = err
@@ -186,6 +191,30 @@ func advanceMirrors(ctx context.Context, s *syncer.Turn, from, to linkapi.State)
 		return err
 	}
 	return cmp.Or(s.Put(ctx, changes...), stuck)
+}
+
+// setAnchors notes the last copied records in the mirrors whose copy has just stopped.
+func setAnchors(ctx context.Context, s *session.Session, mirrors []mirror.Topic, reports map[partition.ID]session.ReplicaReport) {
+	if s.Local == nil {
+		return
+	}
+	var stopped []*mirror.Topic
+	ends := cluster.Offsets{}
+	for n, m := range mirrors {
+		if !m.Rehearsal && m.Partitions <= topiccopy.AnchoredMax && session.AllReported(reports, m) == nil { // see rehearsed
+			stopped = append(stopped, &mirrors[n])
+			for _, id := range mirror.PartitionsOf(m) {
+				ends[id] = reports[id].Stable
+			}
+		}
+	}
+	anchors := s.Local.Anchors(ctx, ends)
+	for _, m := range stopped {
+		m.Anchors = nil
+		for _, id := range mirror.PartitionsOf(*m) {
+			m.Anchors = append(m.Anchors, anchors[id])
+		}
+	}
 }
 
 // skipProducerIDs continues at the clock, as a generation does: the source may still give out the ids

@@ -90,6 +90,8 @@ type Mirror struct {
 	// Ends and Stable are each partition's high watermark and last stable offset when the copy stopped.
 	Ends   []int64 `json:"ends,omitempty"`
 	Stable []int64 `json:"stable,omitempty"`
+	// Anchors are the last records before Stable.
+	Anchors []topiccopy.Anchor `json:"anchors,omitempty"`
 	// Gap is how many offsets a failover skips, and Next where each partition continues after them.
 	Gap  int64   `json:"gap,omitempty"`
 	Next []int64 `json:"next,omitempty"`

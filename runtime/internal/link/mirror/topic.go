@@ -130,6 +130,14 @@ func (m Topic) CheckTarget(topics map[string]cluster.Topic) error {
 	return nil
 }
 
+// Anchor is the last record that a promoted partition got from its source, or zero.
+func (m Topic) Anchor(index int32) topiccopy.Anchor {
+	if int(index) >= len(m.Anchors) {
+		return topiccopy.Anchor{}
+	}
+	return m.Anchors[index]
+}
+
 // EarlierCopies returns Mirror.Earlier for the copy that follows a deleted one.
 func EarlierCopies(deleted linkmeta.Mirror) []topiccopy.Earlier {
 	if len(deleted.Ends) == 0 { // it had only the source's records
@@ -139,7 +147,9 @@ func EarlierCopies(deleted linkmeta.Mirror) []topiccopy.Earlier {
 	if last.Shifts == nil {
 		for index := range int32(len(deleted.Ends)) {
 			if !(Topic{Mirror: deleted}).Recreated(index) {
-				last.Shifts = append(last.Shifts, topiccopy.Unshifted(OffsetAt(deleted.Stable, index)))
+				s := topiccopy.Unshifted(OffsetAt(deleted.Stable, index))
+				s.Last = Topic{Mirror: deleted}.Anchor(index)
+				last.Shifts = append(last.Shifts, s)
 			}
 		}
 	}

@@ -124,7 +124,7 @@ func EndRehearsal(ctx context.Context, s *syncer.Turn, acceptSource bool) (r lin
 			continue
 		}
 		m.Rehearsal, m.Failover, m.Gap, m.Sized = false, false, 0, nil
-		m.Ends, m.Stable, m.Next = nil, nil, nil
+		m.Ends, m.Stable, m.Anchors, m.Next = nil, nil, nil, nil
 		intact = append(intact, m)
 	}
 	f := &failback{s: s}
