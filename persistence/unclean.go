@@ -55,9 +55,6 @@ func (l *Log) Unused() record.Offset {
 	return max(l.Next(), record.Offset(l.queue.highBefore)) + recovery.DoubtSkip
 }
 
-// UnusedByCopies is Unused if an empty log or an older copy has gone on from its own Unused meanwhile.
-func (l *Log) UnusedByCopies() record.Offset { return l.Unused() + recovery.DoubtSkip }
-
 // Fresh says whether the log was made since the store was opened. That of a
 // group that is older than its store has lost all it had.
 func (l *Log) Fresh() bool { return l.fresh }

@@ -46,9 +46,13 @@ func assemble(env Env, restored persistence.Restored) *Broker {
 	dirs := &LogDirs{env: e, catalog: c, preferred: map[partition.ID]string{}}
 	dirs.loop = newLoop("log-dirs", dirs.run)
 
+	offsets := &offsetRecorder{env: e, catalog: c, registrar: reg}
+	offsets.loop = newLoop("offset-recorder", offsets.run)
+
 	pl := &placement{
 		env: e, catalog: c, registrar: reg, heldLogs: held, coordination: co, progress: co.progress, leaders: l, disks: disks,
 		logDirs:    dirs,
+		offsets:    offsets,
 		copier:     &metadataCopier{env: e, wake: newBell()},
 		recovery:   &recovery{env: e, restored: restored},
 		deleted:    &DeletedLogs{store: env.Store, logs: map[string]DeletedLog{}},
@@ -69,8 +73,8 @@ func assemble(env Env, restored persistence.Restored) *Broker {
 	b.lifecycle = &lifecycle{
 		env: e, catalog: c, leaders: l, progress: co.progress, coordination: co, registrar: reg,
 		recovery: pl.recovery, disks: disks, watchdog: service.New(watchdogPath, w.run), peer: Peer{b},
-		startOrder: []*loop{l.loop, re.loop, sc.loop, pl.loop, held.loop, disks.loop, skipper.loop, dirs.loop},
-		stopOrder:  []*loop{dirs.loop, skipper.loop, disks.loop, pl.loop, held.loop, re.loop, sc.loop, reg.loop, l.loop},
+		startOrder: []*loop{l.loop, re.loop, sc.loop, pl.loop, held.loop, disks.loop, skipper.loop, dirs.loop, offsets.loop},
+		stopOrder:  []*loop{offsets.loop, dirs.loop, skipper.loop, disks.loop, pl.loop, held.loop, re.loop, sc.loop, reg.loop, l.loop},
 	}
 	return b
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/internal/topic/logcleaner"
 	"github.com/sluicehq/sluice/internal/topic/scaling"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // placement makes the replicas and coordinators on this node those of the metadata. One
@@ -44,6 +45,7 @@ type placement struct {
 	leaders    *Leaders
 	disks      *diskMonitor
 	logDirs    *LogDirs
+	offsets    *offsetRecorder
 	throttle   *throttle.Throttle
 	cleaners   *logcleaner.Pool
 	configSync *configSync
@@ -274,7 +276,7 @@ func (pl *placement) startPartition(image *controller.Image, t *controller.Topic
 		Exchange: pl.env.Exchange, Founders: numbers[uint64](p.Founders), Leads: pl.leaders.leads, ISRChanged: pl.leaders.touch,
 		Disks: pl.disks, RefillRoom: &pl.disks.refills, Throttle: pl.throttle, Cleaners: pl.cleaners, Priority: priorityOf(t.Name), ProducerMemory: pl.env.Memory.Producers,
 		Tier: pl.env.Tier, Restored: restoredHead(image, t, index),
-		Stats: pl.catalog.stats.Topic(t.ID), HadStandIn: pl.registrar.superseded.hadStandIn,
+		Stats: pl.catalog.stats.Topic(t.ID),
 	}
 	// Only its coordinator ends a transaction, so that must not forget one, or its outcome. The gap
 	// after a power cut makes it abort the open ones, which may have lost records.
@@ -293,8 +295,16 @@ func (pl *placement) startPartition(image *controller.Image, t *controller.Topic
 	}
 	env.Only = func() bool { return pl.registrar.only(env.ID) }
 	id := env.ID
+	var resumesAt atomic.Int64
+	topic := t.ID
+	env.Unused = func(own record.Offset, restored bool) record.Offset {
+		unused := pl.offsets.unused(id, topic, own, restored)
+		resumesAt.Store(int64(unused))
+		return unused
+	}
 	env.ElectedUnclean = func() {
 		pl.catalog.uncleanElections.Add(1)
+		pl.offsets.skipped(id, record.Offset(resumesAt.Load()))
 		// The tier reports what it cannot bring back, and a restore what it has lost.
 		if (lost || pl.registrar.behind()) && pl.catalog.alone(id) && !env.InStore() {
 			pl.catalog.losses.add(id, time.Now())

@@ -4,6 +4,8 @@ import (
 	"sync/atomic"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // absence says what ran as this node since its store last did.
@@ -16,7 +18,21 @@ const (
 	laterRun
 	// standIn: an empty directory or an older copy ran in its place, and may have skipped offsets.
 	standIn
+	// standInBeforeRestore: another directory ran, and the store was restored since. Its replicas are unclean already.
+	standInBeforeRestore
 )
+
+// unused raises own, which a log has found by itself, above the offsets that the node's other directories
+// have given out. reached is what an offsetRecorder has recorded of those, or 0.
+func (a absence) unused(own, reached record.Offset, restored bool) record.Offset {
+	if a == standIn { // its skip may not be recorded
+		own += lineage.WideGapMin
+	}
+	if reached == 0 || restored && a != standIn && a != standInBeforeRestore { // a restore sizes its own gap
+		return own
+	}
+	return max(own, reached+lineage.WideGapMin)
+}
 
 // lastRun is a store as its node has found it.
 type lastRun struct {
@@ -27,7 +43,11 @@ type lastRun struct {
 // absenceSince compares own with the registration that preceded the current one.
 func absenceSince(own lastRun, before controller.Broker) absence {
 	switch {
-	case own.incarnation == 0, before.Incarnation <= own.incarnation, before.State == controller.Gone:
+	case own.incarnation == 0, before.State == controller.Gone:
+		return noOtherRun
+	case before.Incarnation <= own.incarnation && before.Store != "" && before.Store != own.store:
+		return standInBeforeRestore
+	case before.Incarnation <= own.incarnation:
 		return noOtherRun
 	case before.Store == own.store && before.Sequence >= own.sequence:
 		return laterRun
@@ -40,7 +60,7 @@ func absenceSince(own lastRun, before controller.Broker) absence {
 type supersession struct {
 	env     *nodeEnv
 	noticed atomic.Bool
-	absence atomic.Int32
+	found   atomic.Int32 // an absence
 }
 
 // notice takes an image that has this run of the node. It comes before the partitions that have other replicas start.
@@ -53,14 +73,13 @@ func (s *supersession) notice(image *controller.Image) {
 		return // the predecessor is another run's
 	}
 	own := lastRun{store: s.env.StoreID, incarnation: s.env.LastIncarnation, sequence: s.env.Store.OpenedAt()}
-	found := absenceSince(own, image.Predecessor(s.env.Node()))
-	if found == noOtherRun {
+	s.found.Store(int32(absenceSince(own, image.Predecessor(s.env.Node()))))
+	if !s.happened() {
 		return
 	}
-	s.absence.Store(int32(found))
 	s.env.Log.Warn("the node has run on another data directory since it last used this one; its replicas will not vote until they have caught up")
 	s.env.Exchange.Superseded()
 }
 
-func (s *supersession) happened() bool   { return absence(s.absence.Load()) != noOtherRun }
-func (s *supersession) hadStandIn() bool { return absence(s.absence.Load()) == standIn }
+func (s *supersession) absence() absence { return absence(s.found.Load()) }
+func (s *supersession) happened() bool   { return s.absence() == laterRun || s.absence() == standIn }

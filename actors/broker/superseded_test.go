@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 func TestAStoreLearnsWhatRanInItsAbsence(t *testing.T) {
@@ -20,10 +21,32 @@ func TestAStoreLearnsWhatRanInItsAbsence(t *testing.T) {
 		"the node was removed":             {own, controller.Broker{Store: "b", Incarnation: 30, State: controller.Gone}, noOtherRun},
 		"a snapshot from before a restart": {own, controller.Broker{Store: "a", Incarnation: 30, Sequence: 500}, laterRun},
 		"a snapshot ran in its place":      {own, controller.Broker{Store: "a", Incarnation: 30, Sequence: 400}, standIn},
+		"it did before a restore":          {own, controller.Broker{Store: "b", Incarnation: 10}, standInBeforeRestore},
 		"an empty directory did":           {own, controller.Broker{Store: "b", Incarnation: 30, Sequence: 900}, standIn},
 	} {
 		if got := absenceSince(c.own, c.before); got != c.want {
 			t.Errorf("%s: got %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestAnUncleanLogContinuesBeyondTheOffsetsOfOtherDirectories(t *testing.T) {
+	const gap, far = 1 << 24, 1 << 30
+	for name, c := range map[string]struct {
+		absence            absence
+		own, reached, want record.Offset
+		restored           bool
+	}{
+		"an empty directory":              {own: gap, reached: far, want: far + gap},
+		"an old copy":                     {absence: laterRun, own: gap + 5, reached: far, want: far + gap},
+		"the log knows better":            {own: 2 * far, reached: far, want: 2 * far},
+		"a stand-in has recorded nothing": {absence: standIn, own: gap + 5, want: 2*gap + 5},
+		"a stand-in has run for long":     {absence: standIn, own: gap + 5, reached: far, want: far + gap},
+		"a restore":                       {own: 10_005, reached: far, restored: true, want: 10_005},
+		"a restore after a stand-in":      {absence: standInBeforeRestore, own: 10_005, reached: gap, restored: true, want: 2 * gap},
+	} {
+		if got := c.absence.unused(c.own, c.reached, c.restored); got != c.want {
+			t.Errorf("%s: it continues at %d, want %d", name, got, c.want)
 		}
 	}
 }

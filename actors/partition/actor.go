@@ -135,13 +135,17 @@ func (a *Actor) openMember(c *core, applied uint64) (*replica.Member, error) {
 	})
 }
 
+// restoreGapKey has the offset gap that a restore has chosen, until the log has skipped it.
+var restoreGapKey = stateKey{persistence.KeyConfState, 'o'}
+
 // unused is an offset from which on this node has given out none.
 func (a *Actor) unused() record.Offset {
 	log := a.log.Load()
-	if a.HadStandIn != nil && a.HadStandIn() {
-		return log.UnusedByCopies()
+	if a.Unused == nil {
+		return log.Unused()
 	}
-	return log.Unused()
+	_, restored, _ := log.Get(restoreGapKey.in(log)) // after an error, the wider gap is safe
+	return a.Unused(log.Unused(), restored)
 }
 
 // only says whether no other node has a replica. One whose log was begun anew has heard

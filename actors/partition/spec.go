@@ -24,6 +24,7 @@ import (
 	"github.com/sluicehq/sluice/internal/topic/topicstats"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // Env is what a partition is started with.
@@ -73,9 +74,9 @@ type Env struct {
 	// ElectedUnclean is called when this replica was elected although it may lack committed entries.
 	// It may be nil, and must not block.
 	ElectedUnclean func()
-	// HadStandIn reports that the node has run on another directory, which may have skipped offsets of
-	// this partition. It may be nil, and must not block.
-	HadStandIn func() bool
+	// Unused raises own, the first offset that the log is certain not to have given out, above those of the
+	// node's other directories. restored says that a restore has chosen own. It may be nil, and must not block.
+	Unused func(own record.Offset, restored bool) record.Offset
 	// Restored is the tier that a new log continues; zero: it starts empty.
 	Restored tierstore.Head
 	// Stats counts the batches that are committed through this replica; it may be nil.

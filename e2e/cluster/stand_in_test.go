@@ -57,6 +57,18 @@ func TestTheRightDiskAfterAWrongOneReusesNoOffset(t *testing.T) {
 			wantCommitted(t, c, "single", "first second third")
 			c.AwaitInSync("orders", 1, 3)
 			wantCommitted(t, c, "orders", "first second "+strings.Repeat("wrong ", 100)+"third")
+
+			for _, step := range []func(){swap, swap, swap, func() {
+				m.Stop()
+				harness.Must(t, errors.Join(os.RemoveAll(m.Data), os.Mkdir(m.Data, 0o700)))
+				m.Start()
+			}} {
+				highest = write("before")
+				step()
+				if next := write("after"); next <= highest {
+					t.Errorf("another directory goes on at offset %d, and the last has given out %d", next, highest)
+				}
+			}
 		})
 	}
 }
