@@ -1,12 +1,14 @@
 package topicreader
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -40,6 +42,8 @@ type copyMoves struct {
 	changes map[string][]byte
 	// repeats says which records may be delivered again, or is "".
 	repeats string
+	// crossed says where an earlier release may have skipped records, or is "".
+	crossed string
 	// waiting is why some of the topics cannot be read yet.
 	waiting error
 }
@@ -84,11 +88,31 @@ func (s *Session) followCopies(ctx context.Context, topics kadm.TopicDetails) (c
 			continue
 		}
 		moves.changes[copyKey(t.ID)] = decimal(now.Created)
+		moves.crossed = cmp.Or(moves.crossed, crossedCopies(values, name, t.ID))
 		for partition, start := range starts {
 			moves.add(values, source{topicPartition{name, partition}, t.ID}, positions[partition], start)
 		}
 	}
 	return moves, nil
+}
+
+// crossedCopies describes a place at which an earlier release has read on from one copy of a topic into
+// the next, or returns "". A promotion raises the leader epoch, and nothing but a new copy lowers it.
+func crossedCopies(values map[string][]byte, name string, topic kadm.TopicID) string {
+	if values[copyKey(topic)] != nil {
+		return ""
+	}
+	keys := positionKeys(values, topic)
+	for _, partition := range slices.Sorted(maps.Keys(keys)) {
+		starts := startsIn(values, keys[partition])
+		for i := 1; i < len(starts); i++ {
+			if starts[i].Epoch < starts[i-1].Epoch {
+				return fmt.Sprintf("an earlier release kept its offsets when a link copied topic %s again, and may have skipped records, "+
+					"such as those before offset %d of partition %d; to read the topic again, see docs/pipelines/lake.md#write-a-topic-again", name, starts[i].From, partition)
+			}
+		}
+	}
+	return ""
 }
 
 // positionKeys returns the keys of a topic's positions other than 0, by partition.
@@ -166,6 +190,10 @@ func (s *Session) noteMoves(m copyMoves) {
 		s.NoteRepeats(m.repeats)
 	} else if m.moved() {
 		s.reader.cfg.Log.Info("a link has copied the topic again; continuing at the same records", "topic", s.reader.cfg.Topic)
+	}
+	if m.crossed != "" {
+		s.reader.cfg.Log.Warn(m.crossed)
+		s.reader.update(func(stats *Stats) { stats.Skipped = m.crossed })
 	}
 }
 

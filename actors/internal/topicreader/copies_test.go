@@ -1,9 +1,11 @@
 package topicreader
 
 import (
+	"strings"
 	"sync/atomic"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -59,4 +61,20 @@ func TestATopicWithoutAPositionIsReadBeforeAllBrokersKnowIt(t *testing.T) {
 	c.describeCopy().Store(kerr.UnknownTopicOrPartition)
 	c.produce(0, "a0")
 	c.deliver(c.open(c.node()), "a0")
+}
+
+func TestALowerLeaderEpochShowsThatAnEarlierReleaseHasReadIntoANewCopy(t *testing.T) {
+	key := source{}.offsetKey()
+	values := map[string][]byte{key: decimal(30), startsPrefix + key: []byte(`[{"e":-2},{"f":2,"e":1},{"f":5,"e":1001}]`)}
+	if got := crossedCopies(values, "orders", kadm.TopicID{}); got != "" {
+		t.Errorf("after a promotion: %s", got)
+	}
+	values[startsPrefix+key] = []byte(`[{"f":2,"e":1},{"f":5,"e":1001},{"f":20,"e":1}]`)
+	if got := crossedCopies(values, "orders", kadm.TopicID{}); !strings.Contains(got, "before offset 20 of partition 0") {
+		t.Errorf("after a second copy: %q, want a warning of offset 20", got)
+	}
+	values[copyKey(kadm.TopicID{})] = decimal(1)
+	if got := crossedCopies(values, "orders", kadm.TopicID{}); got != "" {
+		t.Errorf("it warns a second time: %s", got)
+	}
 }
