@@ -184,6 +184,7 @@ func (q *pipeline) rejectAll(p *plan, batch *record.Slab) error {
 		q.ledger.undo(p.records)
 		return err
 	}
+	q.Counters.Lost.Add(int64(rest.discarded))
 	p.dead.letters = append(p.dead.letters, rest.letters...)
 	q.ledger.routePlan(p, 0)
 	return nil
