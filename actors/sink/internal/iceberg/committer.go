@@ -158,17 +158,17 @@ func (c *committer) finishTable(ctx context.Context, p *pending) error {
 		}
 		next := p.step(t, w.writer, w.place)
 		if next == stepDropped {
-			t, next = c.findRenamed(ctx, p, w)
-		}
-		if next == stepDropped && ctx.Err() != nil {
-			return ctx.Err() // the next run searches again
+			t, next, err = c.findRenamed(ctx, p, w)
+			if err != nil {
+				return err
+			}
 		}
 		switch next {
 		case stepDone:
 			c.checkpoints.claim(t.Name)
 			return nil
 		case stepDropped:
-			w.report.Warn(fmt.Sprintf("the table was dropped, or renamed and not found, perhaps before it had its last %d records", p.Records))
+			w.report.Warn(fmt.Sprintf("the table was dropped, or renamed and not found, perhaps before it had its last %d records; to have all, %s", p.Records, rereadAdvice))
 			return nil
 		case stepElsewhere:
 			return fmt.Errorf("%d records wait for the table in an earlier catalog, warehouse or namespace; deploy those settings again, or %s", p.Records, rereadAdvice)
@@ -190,21 +190,31 @@ func (c *committer) finishTable(ctx context.Context, p *pending) error {
 	}
 }
 
+// searchTries bounds the searches for a renamed table that fail, which takes about a minute.
+// They must not hold up the other tables for longer: the catalog may never allow one.
+const searchTries = 10
+
 // findRenamed returns the table of p under its new name, if p is its last commit or its next.
-// A search that fails must not hold up the other tables: the catalog may never allow one.
-func (c *committer) findRenamed(ctx context.Context, p *pending, w *tableWriter) (*catalog.Table, step) {
+func (c *committer) findRenamed(ctx context.Context, p *pending, w *tableWriter) (*catalog.Table, step, error) {
 	t, err := c.tables.note(c.tables.Find(ctx, p.UUID))
-	if err != nil {
-		if !errors.Is(err, catalog.ErrNoTable) {
-			c.env.Log.Warn("cannot find out whether the table was renamed", "table", p.Table, "err", err)
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return nil, stepDropped, ctx.Err() // the next run searches again
+	case errors.Is(err, catalog.ErrNoTable):
+		return nil, stepDropped, nil
+	case err != nil:
+		p.failedSearches++
+		if p.failedSearches < searchTries {
+			return nil, stepDropped, fmt.Errorf("find out whether it was renamed: %w", err)
 		}
-		return nil, stepDropped
+		c.env.Log.Warn("cannot find out whether the table was renamed", "table", p.Table, "err", err)
+		return nil, stepDropped, nil
 	}
 	next := p.step(t, w.writer, w.place)
 	if next == stepConfirm {
-		return nil, stepDropped
+		return nil, stepDropped, nil
 	}
-	return t, next
+	return t, next, nil
 }
 
 // confirmOwner fails if another cluster has taken over the tables as they were last loaded, or another node the channel.

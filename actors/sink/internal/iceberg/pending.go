@@ -34,6 +34,8 @@ type pending struct {
 
 	backlog int  // its number; 0 if an earlier run wrote it
 	fresh   bool // its files were written just now
+
+	failedSearches int // see searchTries
 }
 
 func (p *pending) key() string { return pendingPrefix + p.Table }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -161,6 +162,42 @@ func TestARenamedTableGetsTheCommitThatWasUnderWayOnce(t *testing.T) {
 	r.journal = unfinished // as after a kill just after the table's commit
 	r.start()
 	r.expect("old", "v", "a", "b")
+}
+
+// unlisted is a catalog whose searches fail at first.
+type unlisted struct {
+	catalog.Catalog
+	failures atomic.Int64
+}
+
+func (u *unlisted) Find(ctx context.Context, uuid string) (*catalog.Table, error) {
+	if u.failures.Add(-1) >= 0 {
+		return nil, errNoAnswer
+	}
+	return u.Catalog.Find(ctx, uuid)
+}
+
+func TestAFailedSearchForARenamedTableIsRepeatedForAWhile(t *testing.T) {
+	for failures, want := range map[int64][]string{searchTries - 1: {"a"}, 2 * searchTries: nil} {
+		r := newRig(t, "t")
+		r.produce("", `{"v":"a"}`)
+		r.leavePending()
+		c := &unlisted{Catalog: renamed{r.catalog}}
+		c.failures.Store(failures)
+		r.catalog = c
+		n, err := r.tryStart()
+		r.must(err)
+		n.halt()
+		n.background.Wait()
+		for range searchTries {
+			err = n.committer.finishOnce(n.ctx)
+		}
+		r.must(err)
+		r.expect("old", "v", want...)
+		if warning := r.statusOf("t").Warning; strings.Contains(warning, "not found") != (want == nil) {
+			t.Errorf("after %d failures, the warning is %q", failures, warning)
+		}
+	}
 }
 
 func TestACommitWaitsForTheWarehouseThatHasItsFiles(t *testing.T) {

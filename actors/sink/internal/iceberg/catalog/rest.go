@@ -182,6 +182,9 @@ func (r *rest) Find(ctx context.Context, uuid string) (*Table, error) {
 			Next        string `json:"next-page-token"`
 		}
 		err = r.client.call(ctx, at.namespace+"/tables"+query, nil, &page)
+		if isMissing(err) { // the namespace is gone too
+			break
+		}
 		if err != nil {
 			return nil, fmt.Errorf("list the tables of %s: %w", r.config.Namespace, err)
 		}

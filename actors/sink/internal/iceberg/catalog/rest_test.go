@@ -116,6 +116,13 @@ func TestATableIsFoundByItsUUIDOnAnyPageAndPastForbiddenOnes(t *testing.T) {
 	}
 }
 
+func TestNoTableIsFoundInANamespaceThatIsGone(t *testing.T) {
+	_, err := open(t, catalog.Config{URL: newFake(t, httptest.NewServer).URL}).Find(t.Context(), "any")
+	if !errors.Is(err, catalog.ErrNoTable) {
+		t.Errorf("the search returned %v, want %v", err, catalog.ErrNoTable)
+	}
+}
+
 func TestOnlyA409IsAConflictAndNoCommitIsSentTwice(t *testing.T) {
 	f := newFake(t, httptest.NewServer)
 	c := open(t, catalog.Config{URL: f.URL, Headers: http.Header{"Idempotency-Key": {"1"}}})
