@@ -1,9 +1,19 @@
 package iceberg
 
 import (
+	"encoding/json"
 	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/apache/iceberg-go"
+
+	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/snapshot"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 const unavailable = "__debezium_unavailable_value"
@@ -50,6 +60,11 @@ func (d *database) move(from, to int) (deletion, creation []keyChange) {
 }
 
 func (d *database) commit(lists ...[]keyChange) {
+	d.deliver(lists...)
+	d.node.commit()
+}
+
+func (d *database) deliver(lists ...[]keyChange) {
 	for _, list := range lists {
 		for _, e := range list {
 			b := batchOf([]event{e.event})
@@ -59,7 +74,6 @@ func (d *database) commit(lists ...[]keyChange) {
 			d.must(d.node.Deliver(d.node.ctx, b))
 		}
 	}
-	d.node.commit()
 }
 
 func (d *database) has(rows ...string) {
@@ -114,6 +128,202 @@ func TestAKeyChangeThatIsSplitBetweenCommitsTakesNoOtherValue(t *testing.T) {
 	deletion, update := d.change("d", 2, ""), d.change("u", 1, "new")
 	gone, made := d.move(1, 2)
 	d.commit(deletion, made)
+	d.has("1 outdated", "2 "+unavailable)
+	d.restart()
 	d.commit(update, gone)
-	d.has("2 " + unavailable)
+	d.has("2 new")
+}
+
+func (d *database) restart() {
+	d.node.Abandon()
+	d.node = d.start()
+}
+
+func (d *database) movesFiles() []string {
+	files, _ := filepath.Glob(d.dirOf("t") + "/metadata/*.moves.gz")
+	return files
+}
+
+func TestACreationFindsTheRowThatAnEarlierCommitHasDeleted(t *testing.T) {
+	d := newDatabase(t)
+	d.commit(d.change("c", 1, "one"))
+	gone, made := d.move(1, 2)
+	d.commit(gone, d.change("c", 1, "of another row"))
+	d.restart()
+	d.commit(d.change("u", 1, unavailable))
+	d.commit(made)
+	d.has("1 of another row", "2 one")
+	if files := d.movesFiles(); len(files) != 1 {
+		t.Errorf("the table has the files %q, want one", files)
+	}
+}
+
+func TestARepairedRowKeepsItsOtherColumnsAndItsPartition(t *testing.T) {
+	r := newRig(t, "t")
+	schema := new(iceberg.Schema)
+	r.must(json.Unmarshal([]byte(`{"type":"struct","schema-id":0,"fields":[
+		{"id":1,"name":"region","required":false,"type":"string"},
+		{"id":2,"name":"price","required":false,"type":"decimal(9,2)"},
+		{"id":3,"name":"tags","required":false,"type":{"type":"map","key-id":4,"key":"string","value-id":5,"value-required":false,
+			"value":{"type":"list","element-id":6,"element":"timestamptz","element-required":false}}}]}`), schema))
+	spec := iceberg.NewPartitionSpec(iceberg.PartitionField{SourceIDs: []int{1}, FieldID: 1000, Name: "region", Transform: iceberg.IdentityTransform{}})
+	_, err := r.catalog.Create(t.Context(), "t", schema, spec, nil)
+	r.must(err)
+	d := &database{rig: r, node: r.start()}
+	const given = `"region":"eu","price":1.5,"tags":{"a":["2020-01-02T03:04:05Z"]}`
+	with := func(list []keyChange, members string) []keyChange {
+		list[0].body = strings.Replace(list[0].body, `"long":`, members+`,"long":`, 1)
+		return list
+	}
+	d.commit(with(d.change("c", 1, "one"), given), with(d.change("c", 5, "five"), given))
+	gone, made := d.move(1, 2)
+	early, late := d.move(5, 6)
+	d.commit(early)
+	d.commit(with(made, given+`,"added":"a"`), with(late, given+`,"added":"b"`))
+	d.restart()
+	d.commit(gone)
+	d.expect("t", "_key region long added", "2 eu one a", "6 eu five b")
+	data, _, err := new(snapshot.Lister).Live(t.Context(), d.load("t"))
+	d.must(err)
+	for _, f := range data {
+		if got := f.Partition()[1000]; got != "eu" {
+			t.Errorf("%s is in partition %v, want eu", f.FilePath(), got)
+		}
+	}
+}
+
+func TestARepairBringsNoRowBack(t *testing.T) {
+	for _, op := range []string{"d", "t"} {
+		d := newDatabase(t)
+		d.commit(d.change("c", 1, "one"))
+		gone, made := d.move(1, 2)
+		d.commit(made)
+		d.commit(gone, d.change(op, 2, ""))
+		d.has()
+	}
+}
+
+func TestKeyChangesWithoutPlaceholdersAreNotRemembered(t *testing.T) {
+	d := newDatabase(t)
+	d.commit(d.change("c", 1, "one"))
+	gone, made := d.move(1, 2)
+	made[0].body = strings.Replace(made[0].body, unavailable, "whole", 1)
+	d.commit(gone)
+	d.commit(made)
+	d.has("2 whole")
+	if files := d.movesFiles(); len(files) > 0 {
+		t.Errorf("the table has the files %q, want none", files)
+	}
+}
+
+func TestAPlaceholderWhoseValueIsGoneStaysWithAWarning(t *testing.T) {
+	for _, creationFirst := range []bool{false, true} {
+		d := newDatabase(t)
+		d.commit(d.change("c", 1, "one"))
+		first, second := d.move(1, 2)
+		if creationFirst {
+			first, second = second, first
+		}
+		d.commit(first)
+		d.must(os.WriteFile(d.movesFiles()[0], []byte("damaged"), 0o600))
+		d.deliver(second)
+		_, err := d.node.prepare()
+		if err == nil || !strings.Contains(err.Error(), "delete it") {
+			t.Fatalf("with a damaged file, the commit returned %v", err)
+		}
+		d.must(os.Remove(d.movesFiles()[0]))
+		d.restart()
+		d.commit(second)
+		d.has("2 " + unavailable)
+	}
+}
+
+// model is a table with two long columns, and Debezium's events that its topic has yet to deliver.
+type model struct {
+	*database
+	random *rand.Rand
+	rows   map[int][2]string
+	sent   []keyChange
+	unread [3][]keyChange
+}
+
+func (m *model) send(list ...keyChange) {
+	for _, e := range list {
+		e.partition %= len(m.unread)
+		m.sent, m.unread[e.partition] = append(m.sent, e), append(m.unread[e.partition], e)
+	}
+}
+
+// put gives a row new values, and fewer if it has some. It returns the body of the event.
+func (m *model) put(op string, id int, row [2]string) string {
+	sent := [2]string{unavailable, unavailable}
+	for i := range row {
+		if row[i] == "" || m.random.IntN(4) == 0 {
+			row[i] = fmt.Sprint("v", m.lsn, "-", i)
+			sent[i] = row[i]
+		}
+	}
+	m.rows[id] = row
+	return changeEvent(op, m.lsn, fmt.Sprintf(`{"id":%d,"long":%q,"longer":%q}`, id, sent[0], sent[1]))
+}
+
+func (m *model) write() {
+	id, to := m.random.IntN(6), m.random.IntN(6)
+	row, exists := m.rows[id]
+	_, taken := m.rows[to]
+	switch dice := m.random.IntN(20); {
+	case dice == 0: // the connector restarts
+		repeated := slices.Clone(m.sent[max(0, len(m.sent)-m.random.IntN(25)):])
+		m.sent = m.sent[:len(m.sent)-len(repeated)]
+		m.send(repeated...)
+	case exists && dice < 4:
+		delete(m.rows, id)
+		m.send(m.change("d", id, "")...)
+	case exists && !taken:
+		delete(m.rows, id)
+		gone, made := m.move(id, to)
+		made[0].body = m.put("c", to, row)
+		m.send(append(gone, made...)...)
+	default:
+		e := m.change("u", id, "")[0]
+		e.body = m.put("u", id, row)
+		m.send(e)
+	}
+}
+
+func TestUnchangedValuesOutliveKeyChangesHoweverTheyAreRead(t *testing.T) {
+	tier.Medium(t)
+	seeds := 3
+	if os.Getenv("SLUICE_FULL") == "1" {
+		seeds = tier.Count(10, 2000)
+	}
+	for seed := range uint64(seeds) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			m := &model{database: newDatabase(t), random: rand.New(rand.NewPCG(seed, 0)), rows: map[int][2]string{}}
+			m.commit(m.change("c", 6, "first"), m.change("d", 6, "")) // shows the format
+			for range 25 {
+				for range m.random.IntN(8) {
+					m.write()
+				}
+				for i, list := range m.unread {
+					count := m.random.IntN(2) * m.random.IntN(len(list)+1)
+					m.deliver(list[:count])
+					m.unread[i] = list[count:]
+				}
+				m.commit()
+				if m.random.IntN(10) == 0 {
+					m.restart()
+				}
+			}
+			m.commit(m.unread[:]...)
+			var want []string
+			for id, row := range m.rows {
+				want = append(want, fmt.Sprint(id, " ", row[0], " ", row[1]))
+			}
+			m.expect("t", "_key long longer", want...)
+			if state := m.load("t").Properties["sluice.removed.w"]; strings.Contains(state, "waiting") {
+				t.Errorf("rows still wait: %s", state)
+			}
+		})
+	}
 }

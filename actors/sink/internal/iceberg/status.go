@@ -160,6 +160,15 @@ func (r tableReport) Warn(text string) {
 	}
 }
 
+func (r tableReport) WarnWhile(holds bool, text string) {
+	isOther := func(t tablestatus.Status) bool { return t.Table == r.table && t.Warning != "" && t.Warning != text }
+	if !holds {
+		r.retract(text)
+	} else if !slices.ContainsFunc(r.board.List(), isOther) {
+		r.Warn(text)
+	}
+}
+
 // retract removes a warning, unless another has followed it.
 func (r tableReport) retract(text string) {
 	r.board.Update(r.table, func(t *tablestatus.Status) {

@@ -94,7 +94,7 @@ func (w *tableWriter) choose(ctx context.Context, t *catalog.Table, p *part, nex
 	if err != nil {
 		return nil, err
 	}
-	prepared, contents, err := w.keys.Prepare(ctx, t, removed, w.writer.namer(t), p.changes)
+	prepared, contents, err := w.keys.Prepare(ctx, t, removed, w.target(t), p.changes)
 	next.Upsert = &prepared
 	if err == nil {
 		w.staged = prepared.Removed.Without(t, removed)

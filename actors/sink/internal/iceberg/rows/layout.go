@@ -137,7 +137,7 @@ func (m *Maker) newLayout(base *iceberg.Schema, spec *iceberg.PartitionSpec, ver
 			return nil, err
 		}
 	}
-	l.row = datumType(iceberg.NestedField{Required: true, Type: &iceberg.StructType{FieldList: written}})
+	l.written, l.row = written, rowType(written)
 	l.conform = recordConformer(root, l.row, "")
 	l.partitions, err = partitionFields(l, m.mapping.Columns[TimestampColumn])
 	if err != nil {

@@ -100,6 +100,9 @@ func (m *Maker) Row(dst []byte, batch []record.View, s *record.Slab, i int) (row
 		row.Key, row.OtherKey = e.key, m.reader.otherKey(e)
 	}
 	if row.Op != Put {
+		if row.OtherKey != nil {
+			row.Layout = m.layout
+		}
 		return row, nil
 	}
 	before := m.state
@@ -238,7 +241,7 @@ func (m *Maker) put(row *Row, dst []byte, following iter.Seq[table.Record]) erro
 	if err := m.checker.Check(l.Parquet, row.Data); err != nil {
 		return err
 	}
-	row.Unchanged = m.upsert && m.format.Debezium && l.hasPlaceholder(row.Data)
+	row.Unchanged = m.upsert && m.format.Debezium && l.HasPlaceholder(row.Data)
 	m.partition, err = l.appendPartition(reuse(m.partition), row.Data, e.timestamp)
 	row.Partition = m.partition
 	return err

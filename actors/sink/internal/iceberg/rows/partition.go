@@ -76,6 +76,11 @@ func follow(v datum.Value, path []int) datum.Value {
 
 const dayMicros = int64(datum.Day / 1000)
 
+// PartitionOf returns the Row.Partition of a row.
+func (l *Layout) PartitionOf(row []byte) ([]byte, error) {
+	return l.appendPartition(nil, row, number{})
+}
+
 func (l *Layout) appendPartition(dst, row []byte, timestamp number) ([]byte, error) {
 	for i := range l.partitions {
 		f := &l.partitions[i]

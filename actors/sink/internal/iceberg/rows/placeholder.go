@@ -4,9 +4,13 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/hex"
+	"encoding/json"
 	"slices"
 	"strings"
 
+	"github.com/apache/iceberg-go"
+
+	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/datafile"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 
@@ -70,7 +74,8 @@ func isPlaceholderList(v datum.Value) bool {
 // bodyFields are those of a row that the body fills.
 func (l *Layout) bodyFields() []datum.Field { return l.row.Fields[:len(l.row.Fields)-len(l.columns)] }
 
-func (l *Layout) hasPlaceholder(row []byte) bool {
+// HasPlaceholder reports whether a row lacks an unchanged value.
+func (l *Layout) HasPlaceholder(row []byte) bool {
 	for _, f := range l.bodyFields() {
 		v := datum.Value{Type: f.Type}
 		v.Data, row = datum.Cut(f.Type, row)
@@ -99,6 +104,25 @@ func (l *Layout) Fill(dst, row []byte, oldLayout *Layout, old []byte) (filled []
 		dst = out
 	}
 	return append(dst, row...), unchanged
+}
+
+// Columns describes the rows of l as an Iceberg schema in JSON.
+func (l *Layout) Columns() []byte {
+	text, _ := json.Marshal(iceberg.NewSchema(0, l.written...)) // it always encodes
+	return text
+}
+
+// ParseColumns undoes Layout.Columns. The result serves only for Fill and Columns.
+func ParseColumns(text []byte) (*Layout, error) {
+	schema := new(iceberg.Schema)
+	err := json.Unmarshal(text, schema)
+	if err == nil {
+		_, err = datafile.SchemaOf(schema) // refuses the types that have no datum
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &Layout{written: schema.Fields(), row: rowType(schema.Fields())}, nil
 }
 
 // fieldByID returns a field of a record, or null.

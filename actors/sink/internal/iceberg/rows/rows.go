@@ -42,7 +42,7 @@ const (
 
 // Row is what a record means for its table.
 type Row struct {
-	Layout *Layout // nil unless Op is Put
+	Layout *Layout // nil unless Op is Put, or there is an OtherKey
 	Data   []byte  // an Avro datum of Layout.Parquet, which a parquet.Checker has accepted
 	Op     Op
 	// Partition is equal for the rows of one partition of Layout.Spec. It is valid until the next Row.
@@ -78,8 +78,9 @@ type Layout struct {
 	Spec    *iceberg.PartitionSpec
 
 	version    *table.Columns
-	row        *datum.Type // of Parquet, with the ids of all fields
-	conform    conformer   // from a datum of version to the beginning of a row
+	written    []iceberg.NestedField // the columns of Parquet
+	row        *datum.Type           // of Parquet, with the ids of all fields
+	conform    conformer             // from a datum of version to the beginning of a row
 	columns    []placedColumn
 	partitions []partitionField
 }

@@ -155,6 +155,10 @@ func fileField(f iceberg.NestedField, c *table.Column, inOptional bool) iceberg.
 	return iceberg.NestedField{ID: f.ID, Name: f.Name, Type: f.Type, Required: required}
 }
 
+func rowType(fields []iceberg.NestedField) *datum.Type {
+	return datumType(iceberg.NestedField{Required: true, Type: &iceberg.StructType{FieldList: fields}})
+}
+
 // datumType returns the type of the datums of a field that files have.
 func datumType(f iceberg.NestedField) *datum.Type {
 	t := givenColumn(f.Type).Scalar()

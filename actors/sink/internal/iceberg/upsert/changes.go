@@ -1,8 +1,6 @@
 package upsert
 
 import (
-	"cmp"
-
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/spool"
 )
@@ -19,34 +17,10 @@ type change struct {
 	order     rows.Order
 	row       spool.Extent
 	target    *Target // nil for a deletion
-	move      *move   // that it is half of, or that has brought its row to this key; may be nil
+	move      *move   // that it is half of, or whose old row has its unchanged values; may be nil
 	redriven  bool
 	unchanged bool // its row has placeholders
 	dropped   bool // a later change has the same key
-}
-
-// move is an update that changes a key. Debezium sends it as a deletion and a creation,
-// which have one place in the database's log.
-type move struct {
-	from, to                 Key
-	sourceMs, sourcePosition int64
-}
-
-// moveOf returns the move that a row with this key is half of, or nil.
-func moveOf(row *rows.Row, key Key) *move {
-	if row.OtherKey == nil {
-		return nil
-	}
-	m := &move{KeyOf(row.OtherKey), key, row.Order.SourceMs, row.Order.SourcePosition}
-	if row.Op == rows.Delete {
-		m.from, m.to = m.to, m.from
-	}
-	return m
-}
-
-// compare orders m and a change by the database's log.
-func (m *move) compare(o rows.Order) int {
-	return cmp.Or(cmp.Compare(m.sourceMs, o.SourceMs), cmp.Compare(m.sourcePosition, o.SourcePosition))
 }
 
 // Changes are the records of one commit to one table, in the order of their arrival.
@@ -54,15 +28,18 @@ type Changes struct {
 	log        *spool.Log
 	list       []change
 	targets    map[Target]*Target
-	truncation *rows.Order // the latest
-	// moved has, after choose, the last change of the old key for each move whose deletion is here.
-	// It is nil if there is none: the old row is then in the table.
-	moved map[move]*change
+	truncation *rows.Order  // the latest
+	layout     *rows.Layout // the latest, which has the columns of all rows; not nil if a change has a move
+
+	// The following are empty until View.Prepare.
+	moves    map[move]*halves
+	removals []move       // whose deletion has first come with this commit
+	waiting  map[Key]move // the rows whose placeholders wait for the deletion of a move
 }
 
 // NewChanges keeps its rows in log.
 func NewChanges(log *spool.Log) *Changes {
-	return &Changes{log: log, targets: map[Target]*Target{}, moved: map[move]*change{}}
+	return &Changes{log: log, targets: map[Target]*Target{}, moves: map[move]*halves{}, waiting: map[Key]move{}}
 }
 
 // Add copies a row.
@@ -73,14 +50,22 @@ func (c *Changes) Add(row *rows.Row, redriven bool) {
 	}
 	next := change{key: KeyOf(row.Key), order: row.Order, redriven: redriven, unchanged: row.Unchanged}
 	next.move = moveOf(row, next.key)
+	if row.Layout != nil {
+		c.layout = row.Layout
+	}
 	if row.Op == rows.Put {
-		next.row, next.target = c.log.Append(row.Data), c.targets[Target{row.Layout, string(row.Partition)}]
-		if next.target == nil {
-			next.target = &Target{row.Layout, string(row.Partition)}
-			c.targets[*next.target] = next.target
-		}
+		next.row, next.target = c.log.Append(row.Data), c.targetOf(row.Layout, row.Partition)
 	}
 	c.list = append(c.list, next)
+}
+
+func (c *Changes) targetOf(layout *rows.Layout, partition []byte) *Target {
+	target := c.targets[Target{layout, string(partition)}]
+	if target == nil {
+		target = &Target{layout, string(partition)}
+		c.targets[*target] = target
+	}
+	return target
 }
 
 func later(a, b *rows.Order) *rows.Order {
@@ -99,6 +84,7 @@ func (c *Changes) choose(truncation *rows.Order, known func(Key) (_ rows.Order, 
 		switch {
 		case precedes(next.order, truncation):
 			next.dropped = true
+			c.noteMove(next, nil)
 		case previous == nil || previous.key != next.key:
 			order, found, err := known(next.key)
 			if err != nil {
@@ -119,40 +105,6 @@ func (c *Changes) choose(truncation *rows.Order, known func(Key) (_ rows.Order, 
 		}
 	}
 	return nil
-}
-
-// noteMove remembers what the deletion of a move removes. The first counts, since a connector that
-// restarts repeats its events.
-func (c *Changes) noteMove(ch, before *change) {
-	if ch.dropped || ch.target != nil || ch.move == nil || before != nil && before.target == nil {
-		return
-	}
-	_, known := c.moved[*ch.move]
-	if !known {
-		c.moved[*ch.move] = before
-	}
-}
-
-// followMoves gives ch the values that its row had under earlier keys in this commit. It returns
-// the move whose old row in the table has the rest. That is nil if ch has not moved, or if a move's
-// deletion is in another commit: the table's row may then not be the old key's last.
-func (c *Changes) followMoves(ch *change) (*move, error) {
-	m := ch.move
-	for hops := len(c.moved); m != nil && hops > 0; hops-- { // moves at one place in the log can form a ring
-		before, paired := c.moved[*m]
-		if !paired {
-			return nil, nil
-		}
-		if before == nil {
-			return m, nil
-		}
-		err := c.fillFrom(ch, before)
-		if err != nil || !ch.unchanged || before.move == nil {
-			return m, err
-		}
-		m = before.move
-	}
-	return nil, nil
 }
 
 // inherit lets the one of two changes that stays take its unchanged values from the other.

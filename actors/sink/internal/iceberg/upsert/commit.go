@@ -3,7 +3,6 @@ package upsert
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/apache/iceberg-go"
@@ -12,7 +11,6 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/datafile"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/spool"
-	"github.com/sluicehq/sluice/persistence"
 )
 
 // Prepared is what any node needs, besides the new data files, to finish a commit. It is part of the sink's state.
@@ -24,20 +22,31 @@ type Prepared struct {
 	Truncates bool  `json:"truncates,omitempty"`
 }
 
+// What the operator is told of rows with placeholders.
+const (
+	lastingPlaceholders = "rows have Debezium's placeholder for an unchanged value, since the table had no earlier row; " + placeholderAdvice
+	waitingPlaceholders = "rows whose key has changed have Debezium's placeholder for an unchanged value until the deletion of the old key is read; if this lasts while the sink has no lag, " + placeholderAdvice
+	placeholderAdvice   = "snapshot the source table again, and give it REPLICA IDENTITY FULL"
+)
+
 // Prepare chooses the changes that count, and returns their rows. removed is the table's.
-func (v *View) Prepare(ctx context.Context, t *catalog.Table, removed Removed, names datafile.Namer, c *Changes) (Prepared, map[*Target][]spool.Extent, error) {
+func (v *View) Prepare(ctx context.Context, t *catalog.Table, removed Removed, to datafile.Target, c *Changes) (Prepared, map[*Target][]spool.Extent, error) {
 	if err := v.follow(ctx, t, removed); err != nil {
+		return Prepared{}, nil, err
+	}
+	hasMoves, err := v.loadMoves(ctx, t, removed.Moves, c)
+	if err != nil {
 		return Prepared{}, nil, err
 	}
 	reader := v.index.db.Read()
 	defer reader.Close()
 	removed.Truncation = later(removed.Truncation, c.truncation)
-	err := c.choose(removed.Truncation, func(key Key) (rows.Order, bool, error) {
+	err = c.choose(removed.Truncation, func(key Key) (rows.Order, bool, error) {
 		e, found, err := v.latest(reader, key)
 		return e.order, found, cmp.Or(err, ctx.Err())
 	})
 	if err == nil {
-		err = v.fillUnchanged(ctx, reader, t, c)
+		err = v.fillUnchanged(ctx, reader, t, c, removed.Truncation)
 	}
 	if err != nil {
 		return Prepared{}, nil, err
@@ -51,76 +60,27 @@ func (v *View) Prepare(ctx context.Context, t *catalog.Table, removed Removed, n
 			deletions = append(deletions, deletion{ch.key, ch.order})
 		default:
 			chosen[ch.target] = append(chosen[ch.target], ch.row)
-			if ch.unchanged {
+			if ch.unchanged && ch.move != nil {
+				c.waiting[ch.key] = *ch.move
+			} else if ch.unchanged {
 				placeholders++
 			}
 		}
 	}
 	if placeholders > 0 {
-		v.report.Warn("rows have Debezium's placeholder for an unchanged value, since the table had no earlier row, or a change of the key was split between two commits; snapshot the source table again, and give it REPLICA IDENTITY FULL")
+		v.report.Warn(lastingPlaceholders)
 	}
+	if hasMoves {
+		removed.Moves, err = v.saveMoves(ctx, to, c)
+	}
+	if err != nil {
+		return Prepared{}, nil, err
+	}
+	v.report.WarnWhile(removed.Moves.Waiting > 0, waitingPlaceholders)
 	if len(deletions) > 0 {
-		removed, err = removed.with(ctx, t, names, deletions)
+		removed, err = removed.with(ctx, t, to.Namer, deletions)
 	}
 	return Prepared{removed, int64(len(deletions)), c.truncation != nil}, chosen, err
-}
-
-// fillUnchanged gives the rows with placeholders the values of the rows that they replace.
-func (v *View) fillUnchanged(ctx context.Context, reader persistence.TempMapReader, t *catalog.Table, c *Changes) error {
-	type source struct {
-		*file
-		layout *rows.Layout
-	}
-	wanted := map[source]map[int64][]*change{}
-	for i := range c.list {
-		ch := &c.list[i]
-		if ch.dropped || !ch.unchanged {
-			continue
-		}
-		first, err := c.followMoves(ch)
-		if err != nil {
-			return err
-		}
-		e, found, err := v.earlierRow(reader, ch, first)
-		if err != nil {
-			return err
-		}
-		if from := (source{v.fileOf(e), ch.target.Layout}); found && ch.unchanged {
-			if wanted[from] == nil {
-				wanted[from] = map[int64][]*change{}
-			}
-			wanted[from][e.position] = append(wanted[from][e.position], ch)
-		}
-	}
-	for from, changes := range wanted {
-		isWanted := func(position int64) bool { return changes[position] != nil }
-		err := datafile.Read(ctx, t.Files, from.DataFile, from.layout.Parquet, isWanted, func(position int64, old []byte) error {
-			for _, ch := range changes[position] {
-				err := c.fill(ch, from.layout, old)
-				if err != nil {
-					return err
-				}
-			}
-			return nil
-		})
-		if err != nil {
-			return fmt.Errorf("read unchanged values from %s: %w", from.FilePath(), err)
-		}
-	}
-	return nil
-}
-
-// earlierRow finds the live row that has the unchanged values of ch. first is what followMoves has returned.
-func (v *View) earlierRow(reader persistence.TempMapReader, ch *change, first *move) (e entry, found bool, err error) {
-	if first != nil {
-		e, found, err = v.rows.get(reader, first.from)
-		if err != nil || found && v.fileOf(e) != nil && first.compare(e.order) >= 0 {
-			return e, found, err
-		}
-	}
-	// After a move, the key's own row counts only if the event is repeated. One from before is another row.
-	e, found, err = v.rows.get(reader, ch.key)
-	return e, found && v.fileOf(e) != nil && (ch.move == nil || ch.move.compare(e.order) <= 0), err
 }
 
 // Deletes writes the position deletes with which a prepared commit can follow the head of t.

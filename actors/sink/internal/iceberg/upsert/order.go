@@ -10,6 +10,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
+	"encoding/hex"
 	"slices"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
@@ -22,6 +23,18 @@ type Key [16]byte
 func KeyOf(text []byte) Key {
 	sum := sha256.Sum256(text)
 	return Key(sum[:len(Key{})])
+}
+
+// MarshalText implements encoding.TextMarshaler.
+func (k Key) MarshalText() ([]byte, error) { return hex.AppendEncode(nil, k[:]), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (k *Key) UnmarshalText(text []byte) error {
+	if len(text) != hex.EncodedLen(len(k)) {
+		return hex.ErrLength
+	}
+	_, err := hex.Decode(k[:], text)
+	return err
 }
 
 func compareKeys(a, b Key) int { return bytes.Compare(a[:], b[:]) }

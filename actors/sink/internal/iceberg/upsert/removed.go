@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/catalog"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/datafile"
@@ -23,6 +24,8 @@ type Removed struct {
 	Truncation *rows.Order `json:"truncation,omitempty"`
 	// Lists have the latest deletions, oldest first.
 	Lists []keyList `json:"lists,omitempty"`
+	// Moves has the latest changes of keys, with the rows of the old keys.
+	Moves movesFile `json:"moves,omitzero"`
 }
 
 // keyList is a file in the table's metadata directory with deletions, oldest first.
@@ -45,7 +48,7 @@ func ParseRemoved(text string) (r Removed, _ error) {
 		return r, nil
 	}
 	err := json.Unmarshal([]byte(text), &r)
-	if err != nil || slices.ContainsFunc(r.Lists, func(l keyList) bool { return l.Name != path.Base(l.Name) }) {
+	if err != nil || slices.ContainsFunc(r.Lists, func(l keyList) bool { return l.Name != path.Base(l.Name) }) || strings.Contains(r.Moves.Name, "/") {
 		return r, errors.New("it is damaged; remove it, which forgets which keys were deleted")
 	}
 	return r, nil
@@ -70,6 +73,9 @@ func (r Removed) Without(t *catalog.Table, other Removed) (locations []string) {
 		if !slices.Contains(other.Lists, l) {
 			locations = append(locations, l.location(t))
 		}
+	}
+	if r.Moves.Name != "" && r.Moves != other.Moves {
+		locations = append(locations, r.Moves.location(t))
 	}
 	return locations
 }

@@ -21,6 +21,8 @@ type Reporter interface {
 	// Progress describes long work; "" ends it.
 	Progress(text string)
 	Warn(text string)
+	// WarnWhile shows a warning if no other is shown, or else withdraws it.
+	WarnWhile(holds bool, text string)
 }
 
 // View finds the rows of one table by their keys.
@@ -44,6 +46,10 @@ type View struct {
 	applied    map[string]bool // the delete files that are in deleted
 	remembered int64           // see Removed.total
 	forgotten  int64           // about how many entries are of keys that are gone
+
+	// waiting is Changes.waiting as of the file waitingIn, so that other commits need not read that.
+	waiting   map[Key]move
+	waitingIn movesFile
 }
 
 // file is a live data file.

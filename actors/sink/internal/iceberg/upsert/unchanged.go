@@ -1,0 +1,189 @@
+package upsert
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/catalog"
+	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/datafile"
+	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
+	"github.com/sluicehq/sluice/persistence"
+)
+
+// filler replaces Debezium's placeholders in one commit, after Changes.choose.
+type filler struct {
+	*Changes
+	view   *View
+	reader persistence.TempMapReader
+	// wanted has the changes that take values from the rows of the table, by position.
+	wanted map[source]map[int64][]*change
+}
+
+type source struct {
+	*file
+	layout *rows.Layout
+}
+
+// fillUnchanged gives the rows with placeholders their earlier values. It adds a change for each
+// row of the table whose values this commit brings.
+func (v *View) fillUnchanged(ctx context.Context, reader persistence.TempMapReader, t *catalog.Table, c *Changes, truncation *rows.Order) error {
+	f := filler{c, v, reader, map[source]map[int64][]*change{}}
+	staying, err := f.wantReplacedRows()
+	if err == nil {
+		err = f.wantRemovedRows()
+	}
+	if err != nil {
+		return err
+	}
+	waiting, err := f.wantWaitingRows(truncation)
+	if err == nil {
+		err = f.read(ctx, t)
+	}
+	if err != nil {
+		return err
+	}
+	// The removed rows go first, so that none depends on another, which may be forgotten before it.
+	var all []*change
+	for _, h := range c.moves {
+		if h.old != nil {
+			all = append(all, h.old)
+		}
+	}
+	for _, ch := range append(append(all, staying...), waiting...) {
+		err := c.followMove(ch)
+		if err != nil {
+			return err
+		}
+	}
+	return c.addRepaired(waiting)
+}
+
+// want asks for the table's row of the key of ch, unless that is another row: one from before the
+// move that has brought ch to its key, or one that isOwn refuses.
+//
+// A row from after that move shows that the connector repeats its events.
+func (f *filler) want(ch *change, isOwn func(rows.Order) bool) (found bool, _ error) {
+	e, found, err := f.view.rows.get(f.reader, ch.key)
+	from := source{f.view.fileOf(e), f.layout}
+	if err != nil || !found || from.file == nil || ch.move != nil && ch.move.compare(e.order) > 0 || !isOwn(e.order) {
+		return false, err
+	}
+	awaited, waits := f.waiting[ch.key]
+	if waits && awaited.compare(e.order) <= 0 { // or else the table was rolled back
+		ch.move = &awaited
+	}
+	if ch.target == nil {
+		ch.order = e.order
+	} else {
+		from.layout = ch.target.Layout
+	}
+	if f.wanted[from] == nil {
+		f.wanted[from] = map[int64][]*change{}
+	}
+	f.wanted[from][e.position] = append(f.wanted[from][e.position], ch)
+	return true, nil
+}
+
+// wantReplacedRows returns the changes that count and have placeholders.
+func (f *filler) wantReplacedRows() (staying []*change, _ error) {
+	for i := range f.list {
+		ch := &f.list[i]
+		if ch.dropped || !ch.unchanged {
+			continue
+		}
+		_, err := f.want(ch, func(rows.Order) bool { return true })
+		if err != nil {
+			return nil, err
+		}
+		staying = append(staying, ch)
+	}
+	return staying, nil
+}
+
+// wantRemovedRows is for the deletions of moves.
+func (f *filler) wantRemovedRows() error {
+	for _, h := range f.moves {
+		if h.Complete {
+			h.old = nil
+		}
+	}
+	for _, m := range f.removals {
+		h := f.moves[m]
+		if h.old == nil || !h.old.unchanged {
+			continue
+		}
+		found, err := f.want(h.old, func(o rows.Order) bool { return m.compare(o) >= 0 })
+		if err != nil {
+			return err
+		}
+		if !found && h.old.target == nil {
+			h.old = nil
+		}
+	}
+	return nil
+}
+
+// wantWaitingRows returns a change for each row that this commit leaves alone, and whose wait it ends.
+// It leaves in f.waiting only the rows that stay as they are.
+func (f *filler) wantWaitingRows(truncation *rows.Order) (ended []*change, _ error) {
+	for i := range f.list {
+		if !f.list[i].dropped {
+			delete(f.waiting, f.list[i].key)
+		}
+	}
+	for key, m := range f.waiting {
+		if !f.halvesOf(m).Deleted {
+			continue
+		}
+		ch := &change{key: key, move: &m}
+		found, err := f.want(ch, func(o rows.Order) bool { return !precedes(o, truncation) })
+		if err != nil {
+			return nil, err
+		}
+		if found {
+			ended = append(ended, ch)
+		}
+		delete(f.waiting, key)
+	}
+	return ended, nil
+}
+
+func (f *filler) read(ctx context.Context, t *catalog.Table) error {
+	for from, changes := range f.wanted {
+		isWanted := func(position int64) bool { return changes[position] != nil }
+		err := datafile.Read(ctx, t.Files, from.DataFile, from.layout.Parquet, isWanted, func(position int64, old []byte) error {
+			for _, ch := range changes[position] {
+				if ch.target == nil {
+					ch.target, ch.row, ch.unchanged = f.targetOf(from.layout, nil), f.log.Append(old), from.layout.HasPlaceholder(old)
+					continue
+				}
+				err := f.fill(ch, from.layout, old)
+				if err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			return fmt.Errorf("read unchanged values from %s: %w", from.FilePath(), err)
+		}
+	}
+	return nil
+}
+
+// addRepaired adds changes that were made of the table's rows.
+func (c *Changes) addRepaired(repaired []*change) error {
+	for _, ch := range repaired {
+		row, err := c.log.Read(ch.row)
+		if err != nil {
+			return err
+		}
+		partition, err := ch.target.Layout.PartitionOf(row)
+		if err != nil {
+			return err
+		}
+		ch.target = c.targetOf(ch.target.Layout, partition)
+		c.list = append(c.list, *ch)
+	}
+	return nil
+}
