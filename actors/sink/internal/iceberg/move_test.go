@@ -238,6 +238,26 @@ func TestAPlaceholderWhoseValueIsGoneStaysWithAWarning(t *testing.T) {
 	}
 }
 
+func TestAChangeThatComesTooLateToGiveItsValueIsReported(t *testing.T) {
+	for _, later := range []string{"whole", unavailable, "moved"} {
+		d := newDatabase(t)
+		d.commit(d.change("c", 1, "outdated"))
+		late, gone, made := d.change("u", 1, "new"), d.change("u", 1, later), []keyChange(nil)
+		if later == "moved" {
+			gone, made = d.move(1, 2)
+		}
+		for i := range gone {
+			gone[i].partition = 7 // the topic has grown
+		}
+		d.commit(gone, made)
+		d.restart()
+		d.commit(late)
+		if warning := d.statusOf("t").Warning; strings.Contains(warning, "may be outdated") == (later == "whole") {
+			t.Errorf("before a later value %q, the warning is %q", later, warning)
+		}
+	}
+}
+
 // model is a table with two long columns, and Debezium's events that its topic has yet to deliver.
 type model struct {
 	*database

@@ -29,12 +29,15 @@ type Changes struct {
 	list       []change
 	targets    map[Target]*Target
 	truncation *rows.Order  // the latest
+	filled     *rows.Order  // of the latest change that came with placeholders
 	layout     *rows.Layout // the latest, which has the columns of all rows; not nil if a change has a move
 
 	// The following are empty until View.Prepare.
 	moves    map[move]*halves
 	removals []move       // whose deletion has first come with this commit
 	waiting  map[Key]move // the rows whose placeholders wait for the deletion of a move
+	// overtaken says that a row has come after a later one, whose placeholders may have needed its values.
+	overtaken bool
 }
 
 // NewChanges keeps its rows in log.
@@ -50,6 +53,9 @@ func (c *Changes) Add(row *rows.Row, redriven bool) {
 	}
 	next := change{key: KeyOf(row.Key), order: row.Order, redriven: redriven, unchanged: row.Unchanged}
 	next.move = moveOf(row, next.key)
+	if row.Unchanged {
+		c.filled = later(c.filled, new(row.Order))
+	}
 	if row.Layout != nil {
 		c.layout = row.Layout
 	}
@@ -102,6 +108,8 @@ func (c *Changes) choose(truncation *rows.Order, known func(Key) (_ rows.Order, 
 		}
 		if !next.dropped {
 			previous = next
+		} else if next.target != nil && !precedes(next.order, truncation) && precedes(next.order, c.filled) {
+			c.overtaken = true
 		}
 	}
 	return nil

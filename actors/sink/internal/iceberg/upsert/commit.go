@@ -26,6 +26,7 @@ type Prepared struct {
 const (
 	lastingPlaceholders = "rows have Debezium's placeholder for an unchanged value, since the table had no earlier row; " + placeholderAdvice
 	waitingPlaceholders = "rows whose key has changed have Debezium's placeholder for an unchanged value until the deletion of the old key is read; if this lasts while the sink has no lag, " + placeholderAdvice
+	outdatedValues      = "a change has come after a later one of its key, so a long value that the later one left unchanged may be outdated; " + placeholderAdvice
 	placeholderAdvice   = "snapshot the source table again, and give it REPLICA IDENTITY FULL"
 )
 
@@ -41,6 +42,8 @@ func (v *View) Prepare(ctx context.Context, t *catalog.Table, removed Removed, t
 	reader := v.index.db.Read()
 	defer reader.Close()
 	removed.Truncation = later(removed.Truncation, c.truncation)
+	c.filled = later(removed.Filled, c.filled)
+	removed.Filled = c.filled
 	err = c.choose(removed.Truncation, func(key Key) (rows.Order, bool, error) {
 		e, found, err := v.latest(reader, key)
 		return e.order, found, cmp.Or(err, ctx.Err())
@@ -66,6 +69,9 @@ func (v *View) Prepare(ctx context.Context, t *catalog.Table, removed Removed, t
 				placeholders++
 			}
 		}
+	}
+	if c.overtaken {
+		v.report.Warn(outdatedValues)
 	}
 	if placeholders > 0 {
 		v.report.Warn(lastingPlaceholders)

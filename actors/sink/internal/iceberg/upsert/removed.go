@@ -22,6 +22,8 @@ import (
 type Removed struct {
 	// Truncation is the latest one.
 	Truncation *rows.Order `json:"truncation,omitempty"`
+	// Filled is the latest change that came with Debezium's placeholders.
+	Filled *rows.Order `json:"filled,omitempty"`
 	// Lists have the latest deletions, oldest first.
 	Lists []keyList `json:"lists,omitempty"`
 	// Moves has the latest changes of keys, with the rows of the old keys.
