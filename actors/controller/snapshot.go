@@ -149,7 +149,18 @@ func (r *replay) add(b record.Batch) error {
 	}
 	if r.part == head.Of {
 		r.fresh.image.Epoch = r.now.image.Epoch
+		r.fresh.image.keepPredecessors(r.now.image)
 		r.now, r.fresh, r.snapshot, r.since = r.fresh, nil, r.base, 0
 	}
 	return nil
+}
+
+// keepPredecessors takes from the image before a snapshot those that still hold.
+func (i *Image) keepPredecessors(before *Image) {
+	i.predecessors = maps.Clone(before.predecessors)
+	maps.DeleteFunc(i.predecessors, func(node int32, _ Broker) bool {
+		was, _ := before.Broker(node)
+		is, _ := i.Broker(node)
+		return was.Incarnation != is.Incarnation
+	})
 }

@@ -31,3 +31,24 @@ func TestASnapshotKnowsWhichPartitionsHaveMoved(t *testing.T) {
 		t.Errorf("of\n%+v\na snapshot makes\n%+v", want, got)
 	}
 }
+
+func TestANodeLearnsOfItsPredecessorAlsoAcrossASnapshot(t *testing.T) {
+	r, leader := newReplay(), newEdit(emptyImage())
+	for _, b := range []Broker{{Node: 1, Incarnation: 10}, {Node: 1, Incarnation: 20}, {Node: 2, Incarnation: 10}, {Node: 2, Incarnation: 20}} {
+		r.now.broker(b)
+		leader.broker(b)
+	}
+	leader.broker(Broker{Node: 2, Incarnation: 30}) // which only the snapshot tells
+	parts, err := leader.image.snapshot(0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, part := range parts {
+		if err := r.add(part); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if one, two := r.now.image.Predecessor(1), r.now.image.Predecessor(2); one.Incarnation != 10 || two.Incarnation != 0 {
+		t.Errorf("the predecessors are %+v and %+v", one, two)
+	}
+}
