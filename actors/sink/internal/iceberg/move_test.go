@@ -13,6 +13,7 @@ import (
 	"github.com/apache/iceberg-go"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/snapshot"
+	"github.com/sluicehq/sluice/actors/sink/internal/rewrite"
 	"github.com/sluicehq/sluice/e2e/tier"
 )
 
@@ -21,8 +22,9 @@ const unavailable = "__debezium_unavailable_value"
 // database sends Debezium's events for a table of an id and a long value. A key's partition is its id.
 type database struct {
 	*rig
-	node *node
-	lsn  int
+	node   *node
+	lsn    int
+	origin string // of the batches
 }
 
 func newDatabase(t *testing.T) *database {
@@ -34,13 +36,14 @@ func newDatabase(t *testing.T) *database {
 type keyChange struct {
 	event
 	header, value string
+	id            int
 }
 
 func keyOfID(id int) string { return fmt.Sprintf(`{"id":%d}`, id) }
 
 func (d *database) event(op string, id int, long string) keyChange {
 	body := changeEvent(op, d.lsn, fmt.Sprintf(`{"id":%d,"long":%q}`, id, long))
-	return keyChange{event: event{"t", keyOfID(id), body, id, int64(d.lsn), 1_700_000_000_000 + int64(d.lsn)}}
+	return keyChange{id: id, event: event{"t", keyOfID(id), body, id, int64(d.lsn), 1_700_000_000_000 + int64(d.lsn)}}
 }
 
 func (d *database) change(op string, id int, long string) []keyChange {
@@ -68,6 +71,7 @@ func (d *database) deliver(lists ...[]keyChange) {
 	for _, list := range lists {
 		for _, e := range list {
 			b := batchOf([]event{e.event})
+			b.Origin = d.origin
 			if e.header != "" {
 				b.Views[0].Slab.SetHeader(0, e.header, []byte(e.value))
 			}
@@ -238,22 +242,68 @@ func TestAPlaceholderWhoseValueIsGoneStaysWithAWarning(t *testing.T) {
 	}
 }
 
-func TestAChangeThatComesTooLateToGiveItsValueIsReported(t *testing.T) {
-	for _, later := range []string{"whole", unavailable, "moved"} {
+// grown puts events into a partition that the topic has gained.
+func grown(list []keyChange) []keyChange {
+	for i := range list {
+		list[i].partition += 7
+	}
+	return list
+}
+
+func TestALateChangeGivesItsValueToTheRowThatLeftItUnchanged(t *testing.T) {
+	for later, want := range map[string]string{"whole": "1 whole", unavailable: "1 new", "moved": "2 new"} {
 		d := newDatabase(t)
 		d.commit(d.change("c", 1, "outdated"))
-		late, gone, made := d.change("u", 1, "new"), d.change("u", 1, later), []keyChange(nil)
+		older, late := d.change("u", 1, "older"), d.change("u", 1, "new")
+		gone, made := d.change("u", 1, later), []keyChange(nil)
 		if later == "moved" {
 			gone, made = d.move(1, 2)
 		}
-		for i := range gone {
-			gone[i].partition = 7 // the topic has grown
+		d.commit(grown(gone), made)
+		for _, list := range [][]keyChange{late, older} {
+			d.restart()
+			d.commit(list)
+			d.has(want)
+			if warning := d.statusOf("t").Warning; warning != "" {
+				t.Errorf("before a later value %q, the warning is %q", later, warning)
+			}
 		}
-		d.commit(gone, made)
+	}
+}
+
+// The table has not seen a placeholder when they come.
+func TestLateChangesBetweenTheHalvesOfAKeyChangeCount(t *testing.T) {
+	d := newDatabase(t)
+	d.commit(d.change("c", 1, "outdated"))
+	older, late := d.change("u", 1, "older"), d.change("u", 1, "new")
+	gone, made := d.move(1, 2)
+	for _, list := range [][]keyChange{grown(gone), late, older, made} {
+		d.commit(list)
+		d.restart()
+	}
+	d.has("2 new")
+}
+
+func TestALateChangeThatCannotCorrectItsRowIsReported(t *testing.T) {
+	for _, cause := range []string{"no column", "no file", "forgotten"} {
+		d := newDatabase(t)
+		first := "outdated"
+		if cause == "forgotten" {
+			first = strings.Repeat("x", 8<<20)
+		}
+		d.commit(d.change("c", 1, first))
+		d.set.rows.AddColumns = cause != "no column"
+		d.restart()
+		late := d.change("u", 1, "new")
+		gone, made := d.move(1, 2)
+		d.commit(grown(gone), made)
+		if cause == "no file" {
+			d.must(os.Remove(d.movesFiles()[0]))
+		}
 		d.restart()
 		d.commit(late)
-		if warning := d.statusOf("t").Warning; strings.Contains(warning, "may be outdated") == (later == "whole") {
-			t.Errorf("before a later value %q, the warning is %q", later, warning)
+		if warning := d.statusOf("t").Warning; !strings.Contains(warning, "may be outdated") {
+			t.Errorf("%s: the warning is %q", cause, warning)
 		}
 	}
 }
@@ -264,12 +314,19 @@ type model struct {
 	random *rand.Rand
 	rows   map[int][2]string
 	sent   []keyChange
-	unread [3][]keyChange
+	unread [5][]keyChange
+
+	partitions int
+	late       bool // the topic grows, and changes become dead letters
+	letters    []keyChange
+	// keys are the ids in use. Unless reuses, a new one takes the place of one that a row has moved from.
+	keys   [6]int
+	reuses bool
 }
 
 func (m *model) send(list ...keyChange) {
 	for _, e := range list {
-		e.partition %= len(m.unread)
+		e.partition = e.id % m.partitions
 		m.sent, m.unread[e.partition] = append(m.sent, e), append(m.unread[e.partition], e)
 	}
 }
@@ -288,12 +345,19 @@ func (m *model) put(op string, id int, row [2]string) string {
 }
 
 func (m *model) write() {
-	id, to := m.random.IntN(6), m.random.IntN(6)
+	slot := m.random.IntN(len(m.keys))
+	id, to := m.keys[slot], m.keys[m.random.IntN(len(m.keys))]
+	if m.late && m.partitions < len(m.unread) && m.random.IntN(25) == 0 {
+		m.partitions++
+	}
 	row, exists := m.rows[id]
 	_, taken := m.rows[to]
 	switch dice := m.random.IntN(20); {
 	case dice == 0: // the connector restarts
 		repeated := slices.Clone(m.sent[max(0, len(m.sent)-m.random.IntN(25)):])
+		if !m.reuses && len(repeated) > 0 && repeated[0].body == "" { // or it could overtake its deletion
+			repeated = repeated[1:]
+		}
 		m.sent = m.sent[:len(m.sent)-len(repeated)]
 		m.send(repeated...)
 	case exists && dice < 4:
@@ -301,6 +365,9 @@ func (m *model) write() {
 		m.send(m.change("d", id, "")...)
 	case exists && !taken:
 		delete(m.rows, id)
+		if !m.reuses {
+			m.keys[slot] = 7 + m.lsn
+		}
 		gone, made := m.move(id, to)
 		made[0].body = m.put("c", to, row)
 		m.send(append(gone, made...)...)
@@ -311,39 +378,100 @@ func (m *model) write() {
 	}
 }
 
+// read delivers the next events of a partition. A row among them may become a dead letter.
+func (m *model) read(partition, count int) {
+	for _, e := range m.unread[partition][:count] {
+		if m.late && e.body != "" && !strings.Contains(e.body, `"op":"d"`) && m.random.IntN(10) == 0 {
+			m.letters = append(m.letters, e)
+		} else {
+			m.deliver([]keyChange{e})
+		}
+	}
+	m.unread[partition] = m.unread[partition][count:]
+}
+
+func (m *model) redrive(count int) {
+	m.random.Shuffle(len(m.letters), func(i, j int) { m.letters[i], m.letters[j] = m.letters[j], m.letters[i] })
+	m.origin = rewrite.LettersOrigin + "0"
+	m.deliver(m.letters[:count])
+	m.origin, m.letters = "", m.letters[count:]
+}
+
+// run returns the rows that the table must have, and whether the sink has said that it cannot get a value.
+func (m *model) run() (want []string, warned bool) {
+	commit := func() {
+		m.commit()
+		warning := m.statusOf("t").Warning
+		outdated := strings.Contains(warning, "may be outdated")
+		if outdated && (!m.late || !m.reuses) {
+			m.t.Fatalf("the warning is %q, though every row can be corrected", warning)
+		}
+		warned = warned || outdated || strings.Contains(warning, "no earlier row")
+	}
+	m.commit(m.change("c", 6, "first"), m.change("d", 6, "")) // shows the format
+	for range 25 {
+		for range m.random.IntN(8) {
+			m.write()
+		}
+		for i, list := range m.unread {
+			m.read(i, m.random.IntN(2)*m.random.IntN(len(list)+1))
+		}
+		if m.random.IntN(4) == 0 {
+			m.redrive(m.random.IntN(len(m.letters) + 1))
+		}
+		commit()
+		if m.random.IntN(10) == 0 {
+			m.restart()
+		}
+	}
+	for i, list := range m.unread {
+		m.read(i, len(list))
+	}
+	m.redrive(len(m.letters))
+	commit()
+	for id, row := range m.rows {
+		want = append(want, fmt.Sprint(id, " ", row[0], " ", row[1]))
+	}
+	return want, warned
+}
+
 func TestUnchangedValuesOutliveKeyChangesHoweverTheyAreRead(t *testing.T) {
 	tier.Medium(t)
 	seeds := 3
 	if os.Getenv("SLUICE_FULL") == "1" {
 		seeds = tier.Count(10, 2000)
 	}
-	for seed := range uint64(seeds) {
-		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			m := &model{database: newDatabase(t), random: rand.New(rand.NewPCG(seed, 0)), rows: map[int][2]string{}}
-			m.commit(m.change("c", 6, "first"), m.change("d", 6, "")) // shows the format
-			for range 25 {
-				for range m.random.IntN(8) {
-					m.write()
+	for _, mode := range []model{{partitions: 3, reuses: true}, {partitions: 2, late: true}, {partitions: 2, late: true, reuses: true}} {
+		for seed := range uint64(seeds) {
+			t.Run(fmt.Sprintf("late %t reuses %t seed %d", mode.late, mode.reuses, seed), func(t *testing.T) {
+				m := mode
+				m.database, m.random = newDatabase(t), rand.New(rand.NewPCG(seed, 0))
+				m.rows, m.keys = map[int][2]string{}, [6]int{0, 1, 2, 3, 4, 5}
+				want, warned := m.run()
+				if m.late && m.reuses && warned { // another row may have replaced one before its move came
+					want = m.withLostValues(want)
 				}
-				for i, list := range m.unread {
-					count := m.random.IntN(2) * m.random.IntN(len(list)+1)
-					m.deliver(list[:count])
-					m.unread[i] = list[count:]
+				m.expect("t", "_key long longer", want...)
+				if state := m.load("t").Properties["sluice.removed.w"]; strings.Contains(state, "waiting") {
+					t.Errorf("rows still wait: %s", state)
 				}
-				m.commit()
-				if m.random.IntN(10) == 0 {
-					m.restart()
-				}
-			}
-			m.commit(m.unread[:]...)
-			var want []string
-			for id, row := range m.rows {
-				want = append(want, fmt.Sprint(id, " ", row[0], " ", row[1]))
-			}
-			m.expect("t", "_key long longer", want...)
-			if state := m.load("t").Properties["sluice.removed.w"]; strings.Contains(state, "waiting") {
-				t.Errorf("rows still wait: %s", state)
-			}
-		})
+			})
+		}
 	}
+}
+
+// withLostValues puts the placeholder into want where the table has it.
+func (m *model) withLostValues(want []string) []string {
+	slices.Sort(want)
+	got := m.query("t", "_key", "long", "longer")
+	for i := range min(len(got), len(want)) {
+		values := strings.Fields(want[i])
+		for j, value := range strings.Fields(got[i]) {
+			if value == unavailable {
+				values[j] = value
+			}
+		}
+		want[i] = strings.Join(values, " ")
+	}
+	return want
 }

@@ -62,7 +62,7 @@ func (w *tableWriter) stage(ctx context.Context, b *backlog, p *part) (*pending,
 		}
 		files, w.staged = append(files, f), append(w.staged, f.FilePath())
 	}
-	if len(files) == 0 && next.Upsert.Deletions == 0 && !next.Upsert.Truncates {
+	if len(w.staged) == 0 && !next.Upsert.Truncates { // a list of deletions or of moves is a change too
 		return nil, nil
 	}
 	next.Staged, err = snapshot.Stage(ctx, t, w.writer.namer(t), next.ID, files)

@@ -26,7 +26,7 @@ var (
 		KeyColumn, PartitionColumn, OffsetColumn, TimestampColumn, UnknownColumn,
 	}
 	// changeNames are those of the record columns for Debezium.
-	changeNames = []string{SourceMsColumn, SourcePositionColumn, "_op", "_source"}
+	changeNames = []string{SourceMsColumn, SourcePositionColumn, FilledColumn, "_op", "_source"}
 )
 
 // event is a record on its way to a row.
@@ -142,9 +142,15 @@ var unknownColumn = recordColumn{name: UnknownColumn, types: stringTypes, append
 	return datum.AppendNullable(dst, e.unknown, e.unknown != nil)
 }}
 
+// filledColumn is null until Layout.Fill writes it.
+var filledColumn = recordColumn{name: FilledColumn, types: stringTypes, append: func(dst []byte, _ *event) []byte { return append(dst, datum.NullBranch) }}
+
+// isOnDemand reports whether a table gets the column with the first row that needs it.
+func (c recordColumn) isOnDemand() bool { return c.name == UnknownColumn || c.name == FilledColumn }
+
 func headerColumnName(header string) string { return "_" + columnname.Of(header) }
 
-// recordColumns returns those that a table of ours has, with unknownColumn last.
+// recordColumns returns those that a table of ours has, with those on demand last.
 func recordColumns(o Options, f Format, upsert bool) []recordColumn {
 	columns := slices.Clone(commonColumns)
 	if f.Debezium && upsert {
@@ -158,7 +164,11 @@ func recordColumns(o Options, f Format, upsert bool) []recordColumn {
 			return datum.AppendNullable(dst, value, ok)
 		}})
 	}
-	return append(columns, unknownColumn)
+	columns = append(columns, unknownColumn)
+	if f.Debezium && upsert {
+		columns = append(columns, filledColumn)
+	}
+	return columns
 }
 
 func (c recordColumn) fits(f iceberg.NestedField) bool {

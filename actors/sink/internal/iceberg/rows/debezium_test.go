@@ -162,12 +162,16 @@ func TestPlaceholdersAreFilledFromTheEarlierRow(t *testing.T) {
 		if s.must(err); old.Unchanged || !row.Unchanged {
 			t.Errorf("%s is unchanged: %t, and %s: %t", c.value, old.Unchanged, c.unchanged, row.Unchanged)
 		}
-		filled, left := row.Layout.Fill(nil, row.Data, old.Layout, old.Data)
+		fill := func(from Row) ([]byte, bool) {
+			filled := row.Layout.Fill(row.Data, from.Layout, from.Data, func(own, _ Cell) (bool, *Order) { return own.Placeholder, nil })
+			return filled.Row, filled.Unchanged
+		}
+		filled, left := fill(old)
 		if got, want := show(row.Layout, filled), "v="+c.value+" n=2 _source_ms=5 _source_position=6"; got != want || left {
 			t.Errorf("the filled row is %s (unchanged: %t), want %s", got, left, want)
 		}
 		for _, earlier := range []Row{row, null} {
-			if same, left := row.Layout.Fill(nil, row.Data, earlier.Layout, earlier.Data); string(same) != string(row.Data) || !left {
+			if same, left := fill(earlier); string(same) != string(row.Data) || !left {
 				t.Errorf("a row without the value fills in %s (unchanged: %t)", show(row.Layout, same), left)
 			}
 		}

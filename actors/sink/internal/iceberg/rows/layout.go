@@ -105,6 +105,15 @@ func (m *Maker) follow(version *table.Columns, needsUnknown bool) (err error) {
 	return err
 }
 
+// addFilledColumn gives the table FilledColumn, and row too, in which it comes last.
+func (m *Maker) addFilledColumn(row *Row) (err error) {
+	m.mapping.Columns = maps.Clone(m.mapping.Columns)
+	m.mapping.Columns[FilledColumn] = m.nextID()
+	m.layout, err = m.newLayout(row.Layout.Schema, row.Layout.Spec, row.Layout.version)
+	row.Layout, row.Data = m.layout, filledColumn.append(row.Data, nil)
+	return err
+}
+
 // newLayout extends a schema by the columns of the table, which has this version, and the record columns.
 func (m *Maker) newLayout(base *iceberg.Schema, spec *iceberg.PartitionSpec, version *table.Columns) (_ *Layout, err error) {
 	stored, root := m.mapping, m.set.Root()
@@ -120,6 +129,9 @@ func (m *Maker) newLayout(base *iceberg.Schema, spec *iceberg.PartitionSpec, ver
 			fields, f = withField(fields, iceberg.NestedField{ID: id, Name: c.name, Type: c.types[0]})
 			l.columns = append(l.columns, placedColumn{c, f})
 			written = append(written, iceberg.NestedField{ID: id, Name: f.Name, Type: f.Type, Required: f.Required})
+			if c.name == FilledColumn {
+				l.filledID = id
+			}
 		}
 	}
 	place := places(written)

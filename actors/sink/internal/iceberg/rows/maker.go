@@ -244,6 +244,9 @@ func (m *Maker) put(row *Row, dst []byte, following iter.Seq[table.Record]) erro
 	row.Unchanged = m.upsert && m.format.Debezium && l.HasPlaceholder(row.Data)
 	m.partition, err = l.appendPartition(reuse(m.partition), row.Data, e.timestamp)
 	row.Partition = m.partition
+	if err == nil && row.Unchanged && !l.HasOrigins() && !m.ice.Frozen {
+		err = m.addFilledColumn(row)
+	}
 	return err
 }
 

@@ -86,33 +86,13 @@ func (l *Layout) HasPlaceholder(row []byte) bool {
 	return false
 }
 
-// Fill appends row with its placeholders replaced by the values of old, matched by field id, and
-// reports whether any are left. One stays if old has no value there: a long value was not null.
-func (l *Layout) Fill(dst, row []byte, oldLayout *Layout, old []byte) (filled []byte, unchanged bool) {
-	for _, f := range l.bodyFields() {
-		v := datum.Value{Type: f.Type}
-		v.Data, row = datum.Cut(f.Type, row)
-		if !isPlaceholder(v) {
-			dst = append(dst, v.Data...)
-			continue
-		}
-		earlier := fieldByID(datum.Value{Type: oldLayout.row, Data: old}, f.ID)
-		out, ok := appendAs(dst, earlier, f.Type)
-		if !ok || earlier.IsNull() || isPlaceholder(earlier) {
-			out, unchanged = append(dst, v.Data...), true
-		}
-		dst = out
-	}
-	return append(dst, row...), unchanged
-}
-
 // Columns describes the rows of l as an Iceberg schema in JSON.
 func (l *Layout) Columns() []byte {
 	text, _ := json.Marshal(iceberg.NewSchema(0, l.written...)) // it always encodes
 	return text
 }
 
-// ParseColumns undoes Layout.Columns. The result serves only for Fill and Columns.
+// ParseColumns undoes Layout.Columns. The result serves only for Columns, and as the source of Fill and Convert.
 func ParseColumns(text []byte) (*Layout, error) {
 	schema := new(iceberg.Schema)
 	err := json.Unmarshal(text, schema)

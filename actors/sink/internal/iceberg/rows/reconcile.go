@@ -119,13 +119,13 @@ func isFilled(root *table.Column, id int) bool {
 }
 
 // needs reports whether upserts depend on a record column.
-func (m *Maker) needs(c recordColumn) bool { return m.upsert && !c.asked && c.name != UnknownColumn }
+func (m *Maker) needs(c recordColumn) bool { return m.upsert && !c.asked && !c.isOnDemand() }
 
-// addRecordColumns gives ids to those that the table should have and lacks, except for UnknownColumn.
+// addRecordColumns gives ids to those that the table should have and lacks, except for those on demand.
 func (m *Maker) addRecordColumns(to *mapping) error {
 	for _, c := range m.columns {
 		switch {
-		case to.Columns[c.name] != 0, c.name == UnknownColumn:
+		case to.Columns[c.name] != 0, c.isOnDemand():
 		case m.ice.Frozen && m.needs(c):
 			return fmt.Errorf("upserts need the column %s of type %s: add it, or set addColumns = true or mode = append", c.name, c.types[0])
 		case !m.ice.Frozen && (m.upsert || c.asked || !to.Foreign):

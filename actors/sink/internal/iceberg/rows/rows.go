@@ -25,6 +25,7 @@ const (
 	SourceMsColumn       = "_source_ms"
 	SourcePositionColumn = "_source_position"
 	UnknownColumn        = "_unknown"
+	FilledColumn         = "_filled"
 )
 
 // ErrSkip is the error for a record that is left out on purpose, and is no dead letter.
@@ -82,5 +83,6 @@ type Layout struct {
 	row        *datum.Type           // of Parquet, with the ids of all fields
 	conform    conformer             // from a datum of version to the beginning of a row
 	columns    []placedColumn
+	filledID   int // of FilledColumn, or 0
 	partitions []partitionField
 }

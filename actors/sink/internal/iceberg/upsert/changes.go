@@ -29,15 +29,17 @@ type Changes struct {
 	list       []change
 	targets    map[Target]*Target
 	truncation *rows.Order  // the latest
-	filled     *rows.Order  // of the latest change that came with placeholders
+	untracked  *rows.Order  // see Removed.Untracked
 	layout     *rows.Layout // the latest, which has the columns of all rows; not nil if a change has a move
 
 	// The following are empty until View.Prepare.
 	moves    map[move]*halves
 	removals []move       // whose deletion has first come with this commit
 	waiting  map[Key]move // the rows whose placeholders wait for the deletion of a move
-	// overtaken says that a row has come after a later one, whose placeholders may have needed its values.
-	overtaken bool
+	// late has the rows, as they came, that may have come after a later change of their key.
+	late []change
+	// outdated says that a row may have an outdated value, which nothing will correct.
+	outdated bool
 }
 
 // NewChanges keeps its rows in log.
@@ -53,14 +55,17 @@ func (c *Changes) Add(row *rows.Row, redriven bool) {
 	}
 	next := change{key: KeyOf(row.Key), order: row.Order, redriven: redriven, unchanged: row.Unchanged}
 	next.move = moveOf(row, next.key)
-	if row.Unchanged {
-		c.filled = later(c.filled, new(row.Order))
+	data := row.Data
+	if row.Unchanged && !row.Layout.HasOrigins() {
+		c.untracked = later(c.untracked, new(row.Order))
+	} else if row.Unchanged && next.move != nil { // no former row of the key may fill it
+		data = row.Layout.Fill(data, row.Layout, data, throughMove(row.Order, next.move.place())).Row
 	}
 	if row.Layout != nil {
 		c.layout = row.Layout
 	}
 	if row.Op == rows.Put {
-		next.row, next.target = c.log.Append(row.Data), c.targetOf(row.Layout, row.Partition)
+		next.row, next.target = c.log.Append(data), c.targetOf(row.Layout, row.Partition)
 	}
 	c.list = append(c.list, next)
 }
@@ -90,58 +95,49 @@ func (c *Changes) choose(truncation *rows.Order, known func(Key) (_ rows.Order, 
 		switch {
 		case precedes(next.order, truncation):
 			next.dropped = true
-			c.noteMove(next, nil)
+			c.noteMove(next, nil, false)
 		case previous == nil || previous.key != next.key:
 			order, found, err := known(next.key)
 			if err != nil {
 				return err
 			}
-			next.dropped = found && !replaces(next.order, order, next.redriven)
-			c.noteMove(next, nil)
+			if found {
+				c.weigh(next, order)
+			}
+			c.noteMove(next, nil, !found || compare(order, next.order) < 0)
 		default:
-			next.dropped = !replaces(next.order, previous.order, next.redriven)
+			c.weigh(next, previous.order)
 			previous.dropped = !next.dropped
-			c.noteMove(next, previous)
-			if err := c.inherit(previous, next); err != nil {
+			c.noteMove(next, previous, compare(previous.order, next.order) < 0)
+			if err := c.inherit(next, previous); err != nil {
 				return err
 			}
 		}
 		if !next.dropped {
 			previous = next
-		} else if next.target != nil && !precedes(next.order, truncation) && precedes(next.order, c.filled) {
-			c.overtaken = true
 		}
 	}
 	return nil
 }
 
-// inherit lets the one of two changes that stays take its unchanged values from the other.
-func (c *Changes) inherit(stays, dropped *change) error {
-	if stays.dropped {
-		stays, dropped = dropped, stays
+// weigh drops ch if the latest that is known of its key is later.
+//
+// A change that stays can be late too: a connector that repeats its events takes a key back to
+// before a move whose deletion has come.
+func (c *Changes) weigh(ch *change, known rows.Order) {
+	ch.dropped = !replaces(ch.order, known, ch.redriven)
+	mayBeLate := ch.redriven || ch.order.Partition != known.Partition
+	if mayBeLate && ch.target != nil && ch.order.SourceMs != 0 { // only Debezium has placeholders
+		c.late = append(c.late, *ch)
 	}
-	if !stays.unchanged || dropped.target == nil || stays.move != nil {
+}
+
+// inherit lets a change take its unchanged values from the one that it replaces.
+func (c *Changes) inherit(ch, replaced *change) error {
+	if ch.dropped || !ch.unchanged || replaced.target == nil || ch.move != nil {
 		return nil
 	}
-	stays.move = dropped.move
-	return c.fillFrom(stays, dropped)
-}
-
-func (c *Changes) fillFrom(ch, older *change) error {
-	old, err := c.log.Read(older.row)
-	if err != nil {
-		return err
-	}
-	return c.fill(ch, older.target.Layout, append([]byte(nil), old...))
-}
-
-// fill replaces the placeholders in a change's row with the values of an older row.
-func (c *Changes) fill(ch *change, oldLayout *rows.Layout, old []byte) error {
-	row, err := c.log.Read(ch.row)
-	if err != nil {
-		return err
-	}
-	row, ch.unchanged = ch.target.Layout.Fill(nil, row, oldLayout, old)
-	ch.row = c.log.Append(row)
-	return nil
+	ch.move = replaced.move
+	_, _, err := c.fillFrom(ch, replaced, fromEarlierRow(replaced.order))
+	return err
 }

@@ -42,12 +42,14 @@ func (v *View) Prepare(ctx context.Context, t *catalog.Table, removed Removed, t
 	reader := v.index.db.Read()
 	defer reader.Close()
 	removed.Truncation = later(removed.Truncation, c.truncation)
-	c.filled = later(removed.Filled, c.filled)
-	removed.Filled = c.filled
+	c.untracked = later(removed.Untracked, c.untracked)
 	err = c.choose(removed.Truncation, func(key Key) (rows.Order, bool, error) {
 		e, found, err := v.latest(reader, key)
 		return e.order, found, cmp.Or(err, ctx.Err())
 	})
+	if err == nil && !hasMoves && removed.Moves.Name != "" { // a late change may precede one
+		hasMoves, err = v.loadMoves(ctx, t, removed.Moves, c)
+	}
 	if err == nil {
 		err = v.fillUnchanged(ctx, reader, t, c, removed.Truncation)
 	}
@@ -70,7 +72,7 @@ func (v *View) Prepare(ctx context.Context, t *catalog.Table, removed Removed, t
 			}
 		}
 	}
-	if c.overtaken {
+	if c.outdated {
 		v.report.Warn(outdatedValues)
 	}
 	if placeholders > 0 {
@@ -82,6 +84,7 @@ func (v *View) Prepare(ctx context.Context, t *catalog.Table, removed Removed, t
 	if err != nil {
 		return Prepared{}, nil, err
 	}
+	removed.Untracked = c.untracked
 	v.report.WarnWhile(removed.Moves.Waiting > 0, waitingPlaceholders)
 	if len(deletions) > 0 {
 		removed, err = removed.with(ctx, t, to.Namer, deletions)

@@ -41,6 +41,8 @@ type halves struct {
 	Created  bool `json:"created,omitempty"`
 	Complete bool `json:"complete,omitempty"` // the creation has no placeholders
 	Deleted  bool `json:"deleted,omitempty"`
+	// InOrder says that the deletion came before all later changes of its key, so none has replaced its row.
+	InOrder bool `json:"inOrder,omitempty"`
 	// old is the row that the deletion has removed; nil if there was none, or nothing needs it.
 	// It has no target until it is read from the table.
 	old *change
@@ -55,7 +57,7 @@ func (c *Changes) halvesOf(m move) *halves {
 
 // noteMove takes a change that has inherited nothing yet, and the one before it in this commit, or nil.
 // The first deletion counts, since a connector that restarts repeats its events.
-func (c *Changes) noteMove(ch, before *change) {
+func (c *Changes) noteMove(ch, before *change, inOrder bool) {
 	if ch.move == nil {
 		return
 	}
@@ -64,7 +66,7 @@ func (c *Changes) noteMove(ch, before *change) {
 	case ch.target != nil:
 		h.Created, h.Complete = true, !ch.unchanged
 	case !h.Deleted:
-		h.Deleted = true
+		h.Deleted, h.InOrder = true, inOrder && !ch.dropped
 		c.removals = append(c.removals, *ch.move)
 		if before == nil {
 			before = &change{key: ch.key, unchanged: true}
@@ -95,5 +97,6 @@ func (c *Changes) followMove(ch *change) error {
 	if old.unchanged {
 		ch.move = old.move
 	}
-	return c.fillFrom(ch, old)
+	_, _, err = c.fillFrom(ch, old, fromOldKey)
+	return err
 }

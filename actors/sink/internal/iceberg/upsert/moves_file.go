@@ -12,6 +12,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"time"
 
 	"github.com/klauspost/compress/gzip"
 
@@ -50,6 +51,7 @@ type storedMove struct {
 	// Columns are those of this row and the following ones.
 	Columns json.RawMessage `json:"columns,omitempty"`
 	Row     []byte          `json:"row,omitempty"`
+	Order   rows.Order      `json:"order,omitzero"`
 	Awaits  *move           `json:"awaits,omitempty"`
 }
 
@@ -59,7 +61,7 @@ func (v *View) loadMoves(ctx context.Context, t *catalog.Table, file movesFile, 
 		_, waits := v.waiting[ch.key]
 		return waits || ch.move != nil
 	}
-	if (file.Waiting == 0 || file == v.waitingIn) && !slices.ContainsFunc(c.list, concerns) {
+	if (file.Waiting == 0 || file == v.waitingIn) && len(c.late) == 0 && !slices.ContainsFunc(c.list, concerns) {
 		return false, nil
 	}
 	if file.Name == "" {
@@ -70,6 +72,8 @@ func (v *View) loadMoves(ctx context.Context, t *catalog.Table, file movesFile, 
 	case errors.Is(err, fs.ErrNotExist): // see View.followRemoved
 		clear(c.moves)
 		clear(c.waiting)
+		now := time.Now().UnixMilli()
+		c.untracked = later(c.untracked, &rows.Order{TimestampMs: now, SourceMs: now})
 		if file.Waiting > 0 {
 			v.report.Warn(lastingPlaceholders)
 		}
@@ -104,7 +108,7 @@ func (c *Changes) readMoves(ctx context.Context, t *catalog.Table, file movesFil
 			return err
 		}
 		if s.Row != nil && target != nil {
-			s.old = &change{row: c.log.Append(s.Row), target: target, move: s.Awaits, unchanged: s.Awaits != nil}
+			s.old = &change{order: s.Order, row: c.log.Append(s.Row), target: target, move: s.Awaits, unchanged: s.Awaits != nil}
 		}
 		c.moves[s.move] = new(s.halves)
 		for _, key := range s.Waiting {
@@ -144,6 +148,14 @@ func (v *View) saveMoves(ctx context.Context, to datafile.Target, c *Changes) (f
 	if err != nil {
 		return file, fmt.Errorf("write the changes of keys: %w", err)
 	}
+	for _, m := range kept {
+		delete(c.moves, m)
+	}
+	for m, forgotten := range c.moves {
+		if !forgotten.Complete {
+			c.untracked = later(c.untracked, new(m.place()))
+		}
+	}
 	if file.Waiting < len(c.waiting) {
 		v.report.Warn(lastingPlaceholders)
 	}
@@ -182,6 +194,7 @@ func (c *Changes) encodeMoves(lines *json.Encoder, moves []move) (waiting int, e
 		s := storedMove{move: m, halves: *c.moves[m], Waiting: keys[m]}
 		waiting += len(s.Waiting)
 		if s.old != nil {
+			s.Order = s.old.order
 			s.Row, err = c.log.Read(s.old.row)
 			if s.old.unchanged {
 				s.Awaits = s.old.move

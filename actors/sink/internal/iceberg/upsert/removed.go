@@ -22,8 +22,9 @@ import (
 type Removed struct {
 	// Truncation is the latest one.
 	Truncation *rows.Order `json:"truncation,omitempty"`
-	// Filled is the latest change that came with Debezium's placeholders.
-	Filled *rows.Order `json:"filled,omitempty"`
+	// Untracked is the latest change with Debezium's placeholders whose row a late change cannot
+	// correct: the table had no column for the origins, or has forgotten the move.
+	Untracked *rows.Order `json:"untracked,omitempty"`
 	// Lists have the latest deletions, oldest first.
 	Lists []keyList `json:"lists,omitempty"`
 	// Moves has the latest changes of keys, with the rows of the old keys.

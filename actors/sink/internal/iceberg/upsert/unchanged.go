@@ -1,6 +1,7 @@
 package upsert
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -16,7 +17,13 @@ type filler struct {
 	view   *View
 	reader persistence.TempMapReader
 	// wanted has the changes that take values from the rows of the table, by position.
-	wanted map[source]map[int64][]*change
+	wanted map[source]map[int64][]wish
+}
+
+// wish is a change, and the order of the table's row that it wants.
+type wish struct {
+	ch    *change
+	order rows.Order
 }
 
 type source struct {
@@ -27,7 +34,7 @@ type source struct {
 // fillUnchanged gives the rows with placeholders their earlier values. It adds a change for each
 // row of the table whose values this commit brings.
 func (v *View) fillUnchanged(ctx context.Context, reader persistence.TempMapReader, t *catalog.Table, c *Changes, truncation *rows.Order) error {
-	f := filler{c, v, reader, map[source]map[int64][]*change{}}
+	f := filler{c, v, reader, map[source]map[int64][]wish{}}
 	staying, err := f.wantReplacedRows()
 	if err == nil {
 		err = f.wantRemovedRows()
@@ -55,7 +62,30 @@ func (v *View) fillUnchanged(ctx context.Context, reader persistence.TempMapRead
 			return err
 		}
 	}
-	return c.addRepaired(waiting)
+	err = cmp.Or(c.checkCopies(), c.addRepaired(waiting))
+	if err != nil {
+		return err
+	}
+	return f.correct(ctx, t, truncation)
+}
+
+// checkCopies looks for values from after a move in the row that it has removed. A connector that
+// repeats its events can have filled that from a later row of the old key.
+func (c *Changes) checkCopies() error {
+	for _, m := range c.removals {
+		old := c.moves[m].old
+		if old == nil {
+			continue
+		}
+		row, err := c.log.Read(old.row)
+		if err != nil {
+			return err
+		}
+		for _, origin := range old.target.Layout.Origins(row) {
+			c.outdated = c.outdated || m.compare(*origin) < 0
+		}
+	}
+	return nil
 }
 
 // want asks for the table's row of the key of ch, unless that is another row: one from before the
@@ -69,7 +99,8 @@ func (f *filler) want(ch *change, isOwn func(rows.Order) bool) (found bool, _ er
 		return false, err
 	}
 	awaited, waits := f.waiting[ch.key]
-	if waits && awaited.compare(e.order) <= 0 { // or else the table was rolled back
+	isOwnWait := ch.move == nil || ch.move.compare(awaited.place()) <= 0
+	if waits && isOwnWait && awaited.compare(e.order) <= 0 { // or else the table was rolled back
 		ch.move = &awaited
 	}
 	if ch.target == nil {
@@ -78,9 +109,9 @@ func (f *filler) want(ch *change, isOwn func(rows.Order) bool) (found bool, _ er
 		from.layout = ch.target.Layout
 	}
 	if f.wanted[from] == nil {
-		f.wanted[from] = map[int64][]*change{}
+		f.wanted[from] = map[int64][]wish{}
 	}
-	f.wanted[from][e.position] = append(f.wanted[from][e.position], ch)
+	f.wanted[from][e.position] = append(f.wanted[from][e.position], wish{ch, e.order})
 	return true, nil
 }
 
@@ -152,12 +183,13 @@ func (f *filler) read(ctx context.Context, t *catalog.Table) error {
 	for from, changes := range f.wanted {
 		isWanted := func(position int64) bool { return changes[position] != nil }
 		err := datafile.Read(ctx, t.Files, from.DataFile, from.layout.Parquet, isWanted, func(position int64, old []byte) error {
-			for _, ch := range changes[position] {
+			for _, w := range changes[position] {
+				ch := w.ch
 				if ch.target == nil {
 					ch.target, ch.row, ch.unchanged = f.targetOf(from.layout, nil), f.log.Append(old), from.layout.HasPlaceholder(old)
 					continue
 				}
-				err := f.fill(ch, from.layout, old)
+				_, _, err := f.fill(ch, from.layout, old, fromEarlierRow(w.order))
 				if err != nil {
 					return err
 				}
@@ -168,6 +200,7 @@ func (f *filler) read(ctx context.Context, t *catalog.Table) error {
 			return fmt.Errorf("read unchanged values from %s: %w", from.FilePath(), err)
 		}
 	}
+	clear(f.wanted)
 	return nil
 }
 
