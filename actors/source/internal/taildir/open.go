@@ -76,7 +76,10 @@ func (t *taildir) ready(ctx context.Context, f *tailFile) (bool, error) {
 			t.failed(f, "read", err)
 			return false, nil
 		}
-		t.measure(f)
+		if t.measure(f) { // rewritten since the look; the next log may begin alike
+			t.schedule.wake(f)
+			return false, t.restart(ctx, f)
+		}
 	}
 	if f.stream == "" {
 		t.recovered(f)

@@ -314,23 +314,33 @@ func (h onLog) Write(line []byte) (int, error) {
 
 func TestALogThatIsRotatedJustBeforeItIsFirstReadIsNotTakenForTheNext(t *testing.T) {
 	tier.Medium(t)
-	for earlier := range 2 {
-		t.Run(fmt.Sprint(earlier, " logs before"), func(t *testing.T) {
+	for _, c := range []struct {
+		earlierLogs int
+		staysEmpty  bool // until the source has gone on
+	}{{0, false}, {0, true}, {1, false}, {1, true}} {
+		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
 			tl, w := newTail(t, `app\.log`), logWriters[2]
-			rotated := make(chan []string, 1)
-			begins := onLog{regexp.MustCompile(fmt.Sprintf(`"tailing file".*\.%d at=0`, earlier)), func() {
+			rotated := make(chan struct{})
+			begins := onLog{regexp.MustCompile(fmt.Sprintf(`"tailing file".*\.%d at=0`, c.earlierLogs)), func() {
 				tl.rotate("copytruncate", "app.log.2")
-				rotated <- w.write(tl, "short")
+				if !c.staysEmpty {
+					w.write(tl, "short")
+				}
+				close(rotated)
 			}}
 			tl.env.Log = slog.New(slog.NewTextHandler(begins, &slog.HandlerOptions{Level: slog.LevelDebug}))
 			want := w.write(tl, numbered(0, 100)...)
 			tl.start()
-			if earlier > 0 {
+			if c.earlierLogs > 0 {
 				tl.out.WaitRecords(t, len(want))
 				tl.rotate("copytruncate", "app.log.3")
 				want = append(want, w.write(tl, numbered(100, 200)...)...)
 			}
-			want = append(want, <-rotated...)
+			<-rotated
+			if c.staysEmpty {
+				w.write(tl, "short")
+			}
+			want = append(want, w.header, "short")
 			tl.out.WaitRecords(t, len(want))
 			tl.rotate("copytruncate", "app.log.1")
 			want = append(want, w.write(tl, "last")...)
