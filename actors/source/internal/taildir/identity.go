@@ -148,6 +148,9 @@ func (t *taildir) findRotated(ctx context.Context, s *storedStream) {
 	var best identity
 	bestFit := fitsNot
 	for f := range t.copiesOf(s, e.Size > int64(s.at[0].Pos)) {
+		if f.id == s.id && f.path == s.path && t.byPath[f.path] != nil { // it has the next log, which may begin alike
+			continue
+		}
 		c, err := f.sample(ctx)
 		if err != nil {
 			continue

@@ -5,12 +5,15 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -352,4 +355,34 @@ func TestALogThatIsRotatedJustBeforeItIsFirstReadIsNotTakenForTheNext(t *testing
 			tl.wantsLost(0)
 		})
 	}
+}
+
+func TestTheNextLogInTheSameFileIsNoCopyOfTheLastOne(t *testing.T) {
+	tl, w := newTail(t, `app\.log`), logWriters[2]
+	var emptied atomic.Bool
+	defer taildir.GiveBirths(func() int64 { // asked as the search for a copy opens a file
+		if emptied.Swap(false) {
+			w.write(tl, "short")
+		}
+		return 0
+	})()
+	begins := onLog{regexp.MustCompile(`"tailing file".*\.1 at=0`), func() {
+		tl.writeAt("app.log.2", tl.read("app.log"), time.Now().Add(time.Second)) // so that it is tried last
+		tl.do(os.Truncate(tl.path("app.log"), 0))
+		emptied.Store(true)
+	}}
+	ends := onLog{regexp.MustCompile(`reading it from the start.* read=0`), sync.OnceFunc(func() {
+		tl.rotate("copytruncate", "app.log.1")
+	})}
+	tl.env.Log = slog.New(slog.NewTextHandler(io.MultiWriter(begins, ends), &slog.HandlerOptions{Level: slog.LevelDebug}))
+	first := w.write(tl, "first")
+	tl.start().out.WaitRecords(t, len(first))
+	tl.rotate("copytruncate", "app.log.3")
+	tl.write("app.log", textOf([]string{w.header, "other"}))
+	tl.out.WaitRecords(t, 6)
+	if got := tl.out.Bodies(); !slices.Contains(got, "other") || !slices.Contains(got, "short") {
+		t.Errorf("got %q", got)
+	}
+	tl.stop()
+	tl.wantsLost(0)
 }
