@@ -14,11 +14,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/klauspost/compress/gzip"
-
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/catalog"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/datafile"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
+	"github.com/sluicehq/sluice/internal/encoding/compression"
 )
 
 // A table remembers its latest moves up to these limits. Each commit with a move writes them all again.
@@ -89,10 +88,11 @@ func (c *Changes) readMoves(ctx context.Context, t *catalog.Table, file movesFil
 		return err
 	}
 	defer func() { _ = f.Close() }()
-	text, err := gzip.NewReader(bufio.NewReaderSize(io.NewSectionReader(f, 0, file.Size), movesBufferBytes))
+	text, err := compression.OpenGzip(bufio.NewReaderSize(io.NewSectionReader(f, 0, file.Size), movesBufferBytes))
 	if err != nil {
 		return err
 	}
+	defer func() { _ = text.Close() }()
 	var target *Target
 	for lines := json.NewDecoder(text); ; {
 		var s storedMove
@@ -171,7 +171,7 @@ func (c *Changes) writeMoves(ctx context.Context, to datafile.Target, moves []mo
 	defer func() { _ = scratch.Close() }()
 	counted := &countingWriter{Writer: scratch}
 	buffer := bufio.NewWriterSize(counted, movesBufferBytes)
-	text := gzip.NewWriter(buffer)
+	text := compression.Gzip.NewWriter(buffer)
 	file.Waiting, err = c.encodeMoves(json.NewEncoder(text), moves)
 	err = cmp.Or(err, text.Close(), buffer.Flush())
 	if err != nil {
