@@ -50,7 +50,7 @@ func (b *backlog) note(partition int32, s span) {
 	switch {
 	case !mine && b.shared:
 		return
-	case !mine:
+	case !mine, before.next == unknown:
 		before.next = s.end - 1 // the record that was put just now is the first known
 	}
 	if s.next == unknown {

@@ -75,7 +75,7 @@ func (h *Harness) Unseen(ctx context.Context, s *State, recent bool) (string, er
 // Settled reports whether all that was sent has passed through. It goes by the nodes'
 // counters, so it is right only if no node has restarted.
 func (h *Harness) Settled(ctx context.Context, s *State, sent map[*standin.Source]int64) (bool, error) {
-	if !s.Empty() {
+	if !s.Empty() || s.logChannelsOwe() {
 		return false, nil
 	}
 	for source, n := range sent {

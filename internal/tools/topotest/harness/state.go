@@ -3,6 +3,7 @@ package harness
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -42,6 +43,8 @@ type Component struct {
 	Full bool // a channel that takes no more
 	// Discarded are events that a source could not put and could not refuse.
 	Discarded int64
+
+	drained bool // a channel that has a sink
 }
 
 // Ref names the component.
@@ -74,10 +77,11 @@ func (s *State) Components() []Component {
 				add("source", Component{Part: c.Part, In: c.Ledger.Received, Out: c.Counts.EventAccepted, Held: c.Ledger.Held, Discarded: c.Counts.Lost})
 			}
 			for _, c := range a.Channels {
-				if !slices.ContainsFunc(a.Sinks, func(k agent.SinkStatus) bool { return k.Channel == c.Name }) {
+				drained := slices.ContainsFunc(a.Sinks, func(k agent.SinkStatus) bool { return k.Channel == c.Name })
+				if !drained {
 					c.Size = 0
 				}
-				add("channel", Component{Part: c.Part, In: c.PutSuccess, Out: c.TakeSuccess, Held: c.Size, Full: c.Capacity > 0 && c.Size >= c.Capacity || strings.HasPrefix(c.Reason, "full")})
+				add("channel", Component{Part: c.Part, In: c.PutSuccess, Out: c.TakeSuccess, Held: c.Size, drained: drained, Full: c.Capacity > 0 && c.Size >= c.Capacity || strings.HasPrefix(c.Reason, "full")})
 			}
 			for _, c := range a.Sinks {
 				add("sink", Component{Part: c.Part, In: c.Counts.EventDrainAttempt, Out: c.Counts.EventDrainSuccess})
@@ -96,6 +100,18 @@ func (s *State) Up() bool {
 // Empty reports whether the topology is up and holds no event that a sink has yet to deliver.
 func (s *State) Empty() bool {
 	return s.Up() && !slices.ContainsFunc(s.Components(), func(c Component) bool { return c.Held > 0 })
+}
+
+// logChannelsOwe reports whether sinks have yet to take events that were put into a log channel.
+// Its size does not tell: that leaves out partitions which its group has not assigned yet.
+func (s *State) logChannelsOwe() bool {
+	owed := map[standin.Ref]int64{}
+	for _, c := range s.Components() {
+		if c.Category == "channel" && c.Kind == "log" && c.drained {
+			owed[c.Ref()] += c.In - c.Out
+		}
+	}
+	return slices.ContainsFunc(slices.Collect(maps.Values(owed)), func(n int64) bool { return n > 0 })
 }
 
 // Taken is how many events a source has read. For a channel that reads a topic, it is how
