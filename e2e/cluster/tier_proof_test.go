@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"errors"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -27,7 +28,11 @@ type storeCopy map[string][]byte
 func copyStore(store tierStore) storeCopy {
 	files := storeCopy{}
 	for _, path := range store.files() {
-		if content, err := os.ReadFile(path); err == nil { // nodes delete meanwhile
+		content, err := os.ReadFile(path)
+		if errors.Is(err, os.ErrNotExist) { // a node has replaced it, and the listing lacks the new one
+			return copyStore(store)
+		}
+		if err == nil {
 			files[path] = content
 		}
 	}
