@@ -48,7 +48,7 @@ func TestTheChecksOfProduceAndFetchDoNotAllocate(t *testing.T) {
 	c := &conn{authorizer: w.authorizer}
 	for _, body := range []kmsg.Request{kmsg.NewPtrProduceRequest(), kmsg.NewPtrFetchRequest()} {
 		r := &request{conn: c, api: w.apis[body.Key()], body: body, client: client{principal: string(security.Anonymous), host: "127.0.0.1"}}
-		allocs := testing.AllocsPerRun(10, func() {
+		allocs := testing.AllocsPerRun(10_000, func() { // many, since the running broker's allocations count too
 			if !w.authorizer.authorize(r) || r.topicError(benchTopic) != nil || r.producedTopicError(benchTopic) != nil {
 				t.Fatal("denied")
 			}
