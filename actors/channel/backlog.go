@@ -51,7 +51,7 @@ func (b *backlog) note(partition int32, s span) {
 	case !mine && b.shared:
 		return
 	case !mine, before.next == unknown:
-		before.next = s.end - 1 // the record that was put just now is the first known
+		before.next = s.end - 1 // only the last record is known to be unread
 	}
 	if s.next == unknown {
 		s.next = before.next

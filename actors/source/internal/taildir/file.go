@@ -275,7 +275,8 @@ func (f *tailFile) look(now time.Time) (rewritten bool, err error) {
 
 // outgrown says that what was just read may be of another content: since the
 // last look the file was cut and has grown beyond the position again. Of a file
-// that was only cut, what was read is what it held before. The read began at from in the log id.
+// that was only cut, what was read is what it held before.
+// id is the log that was meant, and from is where the read began.
 func (f *tailFile) outgrown(id identity, from int64) bool {
 	info, err := f.f.Stat()
 	if err != nil || f.gzip != nil || info.Size() == f.size && info.ModTime().Equal(f.mtime) || info.Size() < f.pos {
