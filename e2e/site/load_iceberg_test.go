@@ -17,7 +17,7 @@ const icebergTopology = `version: 1
 agents:
   iceberg:
     channels:
-      in: {type: topic, topic: "^(clicks|accounts)$"}
+      in: {type: topic, topic: "^(clicks|accounts|customers)$"}
     sinks:
       tables: {type: iceberg, channel: in, warehouse: "file://%s", commitInterval: 1500ms, maxSnapshots: %d}
 `
@@ -32,24 +32,30 @@ var usageMax = icebergtest.Usage{Live: 40, Versions: 30, Unused: 40}
 // garbageAge is when a file that no snapshot needs should be gone, unless it has been live for long.
 const garbageAge = 75 * time.Second
 
-// icebergTopics are those of the table of appends, and of the table of upserts.
-var icebergTopics = []string{"clicks", "accounts"}
+// icebergTopics are those of a table of appends and one of upserts, whose records hold a number, and Debezium's.
+var icebergTopics = []string{"clicks", "accounts", changesTopic}
 
-// warehouse has an Iceberg table for each of two topics, whose records hold a number.
+// warehouse has an Iceberg table for each of icebergTopics.
 type warehouse struct {
 	site        *site
+	customers   *customers
 	deployments atomic.Int64
 }
 
 func startWarehouse(s *site) workload {
-	w := &warehouse{site: s}
+	w := &warehouse{site: s, customers: startCustomers(s)}
 	s.warehouse = w
 	for _, topic := range icebergTopics {
 		s.cluster.must("acl", "allow", "agent-iceberg", "read", "describe-configs", "--topic", topic)
 	}
 	s.cluster.must("acl", "allow", "agent-iceberg", "read", "--group", "*")
 	begin := func() { s.must("deploy the Iceberg tables", w.deploy(nil)) }
-	load := workload{name: "Iceberg tables", probes: []*probe{w.probe()}, changes: []change{{"deploy the Iceberg tables", w.deploy}}, verify: w.verify}
+	load := workload{
+		name:    "Iceberg tables",
+		probes:  []*probe{w.probe()},
+		changes: []change{{"deploy the Iceberg tables", w.deploy}, {"grow Debezium's topic", w.customers.grow}},
+		verify:  w.verify,
+	}
 	if s.layout.upgraded { // the last release has no such sink
 		load.upgrade = begin
 	} else {
@@ -115,6 +121,9 @@ func (w *warehouse) verifyAfterLoss(ctx context.Context, sent map[string]bool) (
 }
 
 func (w *warehouse) compare(ctx context.Context, topic string, sent map[string]bool) error {
+	if topic == changesTopic {
+		return w.customers.compare()
+	}
 	records, err := readTopic(ctx, w.site.active, topic)
 	rows, rowsErr := icebergtest.Rows(w.site.t, w.site.path("iceberg", topic))
 	if err = errors.Join(err, rowsErr); err != nil {

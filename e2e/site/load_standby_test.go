@@ -24,7 +24,7 @@ func startStandby(s *site) workload {
 	c := b.cluster
 	s.cluster.must("link", "allow-standby", "User:admin")
 	// A link does not follow the deletion of a topic.
-	c.must("link", "create", "main", "--standby", "--exclude", "scratch", "--exclude", oldTopics, "--skip-gaps",
+	c.must("link", "create", "main", "--standby", "--exclude", "scratch", "--exclude", singleTopic, "--exclude", oldTopics, "--skip-gaps",
 		"--from", strings.Join(s.cluster.addresses(kafkaPort), ","), "--from-config", s.cluster.secure("client.properties"))
 	s.watchers.every(2*pollPause, b.heedHealth)
 	return workload{

@@ -56,7 +56,7 @@ type operator struct {
 
 func newOperator(s *site, v *services, k *keys) *operator {
 	o := &operator{site: s, services: v, keys: k, veteran: pick(s.rnd, s.cluster.all()...)}
-	o.operations.cards = []func(){o.restart, o.replaceDisk, o.drain, o.resize, o.move, o.cancelMove}
+	o.operations.cards = []func(){o.restart, o.replaceDisk, o.drain, o.resize, o.move, o.cancelMove, o.startWithoutVolumes}
 	return o
 }
 

@@ -59,6 +59,7 @@ var topics = map[string]struct {
 	"trickle":    {1, forever},
 	"clicks":     {partitions, forever},
 	"accounts":   {partitions, compacted + " delete.retention.ms=" + oneYear}, // a sink that is down must not miss a tombstone
+	changesTopic: {partitions, forever},
 	"bulk":       {1, forever + " segment.ms=" + oneWeek},
 	"scans":      {scanPartitions, forever},
 	"visits":     {1, tiered},
