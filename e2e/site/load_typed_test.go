@@ -24,6 +24,8 @@ type typed struct {
 	lake       *lake
 	registries sync.Map // *schema.Client by *node
 	written    atomic.Int64
+	// probed numbers the subjects of all probes, so that none deletes what an earlier one has left.
+	probed atomic.Int64
 
 	mu       sync.Mutex
 	ids      []int // by version, from 0
@@ -112,10 +114,8 @@ func (t *typed) evolve(*rand.Rand) error {
 
 // probeRegistry registers a new schema. It deletes it for good if it can, which leaves tombstones.
 func (t *typed) probeRegistry() *probe {
-	round := 0
 	try := func(ctx context.Context) error {
-		round++
-		subject := fmt.Sprint("Probe", round)
+		subject := fmt.Sprint("Probe", t.probed.Add(1))
 		registry, _, err := t.register(ctx, subject, avroSchema(subject, 0))
 		if err != nil {
 			return err
