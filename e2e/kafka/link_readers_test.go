@@ -92,12 +92,8 @@ func (m *secondMove) await(mayRepeat ...string) {
 		harness.Describes.Store(t.Name(), func() { t.Logf("%s has %v", name, counts) })
 		harness.Until(t, name+" has all records", func() bool {
 			counts = map[string]int{}
-			files, _ := filepath.Glob(filepath.Join(m.dir, name, "*.txt"))
-			for _, file := range files {
-				text, _ := os.ReadFile(file) // a failure shows as missing records
-				for _, line := range strings.Fields(string(text)) {
-					counts[line]++
-				}
+			for _, line := range linesIn(filepath.Join(m.dir, name, "*.txt")) {
+				counts[line]++
 			}
 			return !slices.ContainsFunc(m.written, func(value string) bool { return strings.HasPrefix(value, topics) && counts[value] == 0 })
 		})

@@ -56,7 +56,7 @@ func relocate(at Position, partition int32, now topiccopy.Copy, live bool) (relo
 	}
 	at.Copy = now.Created
 	shift, promoted := now.ShiftOf(created, partition)
-	if !promoted && now.Again() {
+	if !promoted && now.AgainFor(created) {
 		return relocated{at: at, check: sameRecord}, true
 	} else if !promoted {
 		return relocated{at: at, check: noOtherRecord}, true

@@ -131,7 +131,7 @@ func positionKeys(values map[string][]byte, topic kadm.TopicID) map[int32]string
 func relocations(values map[string][]byte, topic kadm.TopicID, now topiccopy.Copy) map[int32]relocation {
 	all := map[int32]relocation{}
 	for partition, key := range positionKeys(values, topic) {
-		r, created := relocation{position: offsetIn(values, key), last: lastIn(values, key), again: now.Again()}, offsetIn(values, copyKey(topic))
+		r, created := relocation{position: offsetIn(values, key), last: lastIn(values, key)}, offsetIn(values, copyKey(topic))
 		starts := startsBefore(startsIn(values, key), r.position)
 		if len(starts) > 0 && starts[len(starts)-1] != forgottenStarts {
 			r.first = &starts[len(starts)-1]
@@ -140,6 +140,7 @@ func relocations(values map[string][]byte, topic kadm.TopicID, now topiccopy.Cop
 			created = now.First()
 			r.presumed = created == now.Created && r.first != nil
 		}
+		r.again = now.AgainFor(created)
 		r.shift, r.promoted = now.ShiftOf(created, partition)
 		if r.presumed || now.Replaces(created) {
 			all[partition] = r

@@ -26,7 +26,7 @@ type relocation struct {
 	first *epochStart
 	// presumed says that an earlier release has stored the position, and that no other copy is on record.
 	presumed bool
-	// again is topiccopy.Copy.Again. Otherwise the position has come from the source, with the records.
+	// again is topiccopy.Copy.AgainFor. Otherwise the position has come from the source, with the records.
 	again bool
 	// shift is valid if the earlier copy was promoted.
 	shift    topiccopy.Shift

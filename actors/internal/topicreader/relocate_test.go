@@ -162,6 +162,17 @@ func TestAPositionThatASecondCopyCannotConfirmGoesBack(t *testing.T) {
 	}
 }
 
+func TestAPositionFromTheSourceHoldsInTheCopyAfterARehearsal(t *testing.T) {
+	rehearsed := topiccopy.Earlier{Created: 5, Shifts: []topiccopy.Shift{topiccopy.Unshifted(1)}, Rehearsal: true}
+	now := topiccopy.Copy{Created: 6, Origins: topiccopy.Origins{SourceEnds: []int64{1}, SourceCopy: 1, Earlier: []topiccopy.Earlier{rehearsed}}}
+	for _, earlierRelease := range []bool{false, true} {
+		// The last two records lie in the failover's offset gap.
+		if got := decideAfter(t, "abcd", "ab....|x", now, earlierRelease); got != (topiccopy.Start{Offset: 4}) {
+			t.Errorf("of an earlier release: %v; reading starts at %+v, want it to stay at 4", earlierRelease, got)
+		}
+	}
+}
+
 func TestAPositionOfAnEarlierReleaseNoticesACopyThatIsNotOnRecord(t *testing.T) {
 	stays, repeats := topiccopy.Start{Offset: 6}, topiccopy.Start{Repeats: true}
 	for text, want := range map[string]topiccopy.Start{

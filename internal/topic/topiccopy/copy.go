@@ -24,6 +24,8 @@ type Copy struct {
 type Origins struct {
 	// SourceEnds are the source's high watermarks when this copy began, or UnknownEnd. A first copy has none.
 	SourceEnds []int64 `json:"sourceEnds,omitempty"`
+	// SourceCopy is the Created of the source's own log, if a link has made that. It is set with SourceEnds.
+	SourceCopy int64 `json:"sourceCopy,omitempty"`
 	// Earlier are the copies that were promoted, oldest first.
 	Earlier []Earlier `json:"earlier,omitempty"`
 }
@@ -35,6 +37,8 @@ const UnknownEnd = math.MaxInt64
 type Earlier struct {
 	Created int64   `json:"created"`
 	Shifts  []Shift `json:"shifts,omitempty"`
+	// Rehearsal says that it was promoted only for test clients.
+	Rehearsal bool `json:"rehearsal,omitempty"`
 }
 
 // Replaces reports whether c is known to be another copy than the one that was created then.
@@ -43,10 +47,16 @@ func (c Copy) Replaces(created int64) bool { return c.Created != 0 && c.Created 
 // Again reports whether c is known to follow a copy that was deleted in its cluster, with the groups' offsets.
 func (c Copy) Again() bool { return len(c.SourceEnds) > 0 }
 
+// AgainFor is Again for a position in the copy that was created then, or with 0 in the original. One that
+// lies in the source's present log has not lived through the deletion: a standby gets those at a failover.
+func (c Copy) AgainFor(created int64) bool { return c.Again() && created != c.SourceCopy }
+
 // First is the copy that a position of an earlier release must be taken to lie in.
 func (c Copy) First() (created int64) {
-	if len(c.Earlier) > 0 {
-		return c.Earlier[0].Created
+	for _, e := range c.Earlier {
+		if !e.Rehearsal {
+			return e.Created
+		}
 	}
 	return c.Created
 }

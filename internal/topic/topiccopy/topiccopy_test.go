@@ -49,7 +49,7 @@ func TestEarlierCopiesAreBoundedAndLoseTheirShiftsFirst(t *testing.T) {
 	}
 	var c Copy
 	for created := range int64(10) {
-		c.Earlier = Append(c.Earlier, Earlier{created, large}, Earlier{Created: created})
+		c.Earlier = Append(c.Earlier, Earlier{Created: created, Shifts: large}, Earlier{Created: created})
 	}
 	var got []string
 	for _, created := range []int64{1, 2, 9} {

@@ -143,7 +143,7 @@ func EarlierCopies(deleted linkmeta.Mirror) []topiccopy.Earlier {
 	if len(deleted.Ends) == 0 { // it had only the source's records
 		return deleted.Earlier
 	}
-	last := topiccopy.Earlier{Created: deleted.Created, Shifts: deleted.Shifts}
+	last := topiccopy.Earlier{Created: deleted.Created, Shifts: deleted.Shifts, Rehearsal: deleted.Rehearsal}
 	if last.Shifts == nil {
 		for index := range int32(len(deleted.Ends)) {
 			if !(Topic{Mirror: deleted}).Recreated(index) {

@@ -182,7 +182,11 @@ func createMirrors(ctx context.Context, s *session.Session, mirrors []mirror.Top
 			}
 		}
 		// The positions of a sluice source's channels may come here with their topics.
-		m.Earlier = topiccopy.Append(mirror.EarlierCopies(s.View().MirrorOf(m.ID)), s.Export.Mirrors[m.Topic].Earlier...)
+		theirs := s.Export.Mirrors[m.Topic]
+		m.Earlier = topiccopy.Append(mirror.EarlierCopies(s.View().MirrorOf(m.ID)), theirs.Earlier...)
+		if m.Version != controller.ObjectAbsent {
+			m.SourceCopy = theirs.Created
+		}
 		objects = append(objects, m.Change())
 	}
 	if err == nil {
