@@ -112,8 +112,9 @@ type Env struct {
 	StoreID     string
 	Incarnation uint64
 	Sequence    func() uint64 // nil: it is not told
-	// LastIncarnation is that of the last process which used the store; 0: unknown.
-	LastIncarnation uint64
+	// EarlierRuns are the incarnations of the last processes which used the store, the oldest first; none: unknown.
+	// Those before a restore are replaced by its time.
+	EarlierRuns []uint64
 	// Admitted reports that the cluster is fenced by now if it is behind its tier; nil: it has none.
 	Admitted func() bool
 }

@@ -100,3 +100,6 @@ func Known() func(*controller.Topic) time.Duration {
 func (b *Broker) AppendAt(node int32, a partition.Append) {
 	b.appender.appendAt(node, 0, partition.ID{Topic: "orders"}, a)
 }
+
+// StoreDir is the node's data directory.
+func (b *Broker) StoreDir() string { return b.env.Store.Disks()[0].Dir }

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"slices"
 	"sync/atomic"
 
 	"github.com/sluicehq/sluice/actors/controller"
@@ -36,18 +37,22 @@ func (a absence) unused(own, reached record.Offset, restored bool) record.Offset
 
 // lastRun is a store as its node has found it.
 type lastRun struct {
-	store                 string
-	incarnation, sequence uint64
+	store    string
+	runs     []uint64 // see Env.EarlierRuns
+	sequence uint64
 }
 
 // absenceSince compares own with the registration that preceded the current one.
 func absenceSince(own lastRun, before controller.Broker) absence {
-	switch {
-	case own.incarnation == 0, before.State == controller.Gone:
+	if len(own.runs) == 0 || before.State == controller.Gone {
 		return noOtherRun
-	case before.Incarnation <= own.incarnation && before.Store != "" && before.Store != own.store:
+	}
+	// The store's last run does not do: it may have ended before it reached a controller.
+	covered := before.Incarnation <= own.runs[0] || slices.Contains(own.runs, before.Incarnation)
+	switch {
+	case covered && before.Store != "" && before.Store != own.store:
 		return standInBeforeRestore
-	case before.Incarnation <= own.incarnation:
+	case covered:
 		return noOtherRun
 	case before.Store == own.store && before.Sequence >= own.sequence:
 		return laterRun
@@ -72,7 +77,7 @@ func (s *supersession) notice(image *controller.Image) {
 	if me, _ := image.Broker(s.env.Node()); s.env.Exchange == nil || me.Incarnation != s.env.Incarnation {
 		return // the predecessor is another run's
 	}
-	own := lastRun{store: s.env.StoreID, incarnation: s.env.LastIncarnation, sequence: s.env.Store.OpenedAt()}
+	own := lastRun{store: s.env.StoreID, runs: s.env.EarlierRuns, sequence: s.env.Store.OpenedAt()}
 	s.found.Store(int32(absenceSince(own, image.Predecessor(s.env.Node()))))
 	if !s.happened() {
 		return

@@ -8,7 +8,8 @@ import (
 )
 
 func TestAStoreLearnsWhatRanInItsAbsence(t *testing.T) {
-	own := lastRun{store: "a", incarnation: 20, sequence: 500}
+	own := lastRun{store: "a", runs: []uint64{20}, sequence: 500}
+	restarted := lastRun{store: "a", runs: []uint64{20, 40, 50}, sequence: 500}
 	for name, c := range map[string]struct {
 		own    lastRun
 		before controller.Broker
@@ -23,6 +24,8 @@ func TestAStoreLearnsWhatRanInItsAbsence(t *testing.T) {
 		"a snapshot ran in its place":      {own, controller.Broker{Store: "a", Incarnation: 30, Sequence: 400}, standIn},
 		"it did before a restore":          {own, controller.Broker{Store: "b", Incarnation: 10}, standInBeforeRestore},
 		"an empty directory did":           {own, controller.Broker{Store: "b", Incarnation: 30, Sequence: 900}, standIn},
+		"it did before two failed starts":  {restarted, controller.Broker{Store: "b", Incarnation: 30}, standIn},
+		"a restart after a failed start":   {restarted, controller.Broker{Store: "a", Incarnation: 40, Sequence: 400}, noOtherRun},
 	} {
 		if got := absenceSince(c.own, c.before); got != c.want {
 			t.Errorf("%s: got %d, want %d", name, got, c.want)

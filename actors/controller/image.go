@@ -32,7 +32,7 @@ type Image struct {
 	// Brokers are in the order of their nodes.
 	Brokers []Broker
 
-	// predecessors are the registrations that the current incarnations have replaced. No snapshot has them.
+	// predecessors are the registrations that the current incarnations have replaced.
 	predecessors map[int32]Broker
 
 	topics map[string]*Topic

@@ -63,6 +63,19 @@ func (i *Image) changes() []change {
 	return list
 }
 
+// withPredecessors puts each node's previous registration ahead of its current one in changes. A node that
+// reads its own registration only from a snapshot needs it, and to earlier releases it is one more update.
+func (i *Image) withPredecessors(changes []change) []change {
+	var earlier []change
+	for _, b := range i.Brokers {
+		was, known := i.predecessors[b.Node]
+		if known {
+			earlier = append(earlier, change{Broker: &was})
+		}
+	}
+	return slices.Insert(changes, 1, earlier...) // the cluster's id stays first
+}
+
 // made is t as it would be made now.
 func (t *Topic) made() *topicMade {
 	made := &topicMade{Name: t.Name, ID: t.ID, Configs: t.Configs, Ordered: t.Ordered, Generations: t.Generations}
@@ -88,7 +101,7 @@ func (t *Topic) made() *topicMade {
 // snapshot is i in batches.
 func (i *Image) snapshot(now int64) ([][]byte, error) {
 	var batches [][]byte
-	all := i.changes()
+	all := i.withPredecessors(i.changes())
 	of := (len(all) + partChanges - 1) / partChanges
 	for part := range slices.Chunk(all, partChanges) {
 		head := change{Snapshot: &snapshotPart{len(batches), of}}
@@ -155,12 +168,16 @@ func (r *replay) add(b record.Batch) error {
 	return nil
 }
 
-// keepPredecessors takes from the image before a snapshot those that still hold.
+// keepPredecessors takes from the image before a snapshot those that still hold: earlier releases write none.
 func (i *Image) keepPredecessors(before *Image) {
-	i.predecessors = maps.Clone(before.predecessors)
-	maps.DeleteFunc(i.predecessors, func(node int32, _ Broker) bool {
+	kept := maps.Clone(before.predecessors)
+	maps.DeleteFunc(kept, func(node int32, _ Broker) bool {
 		was, _ := before.Broker(node)
 		is, _ := i.Broker(node)
 		return was.Incarnation != is.Incarnation
 	})
+	if len(kept) > 0 {
+		maps.Copy(kept, i.predecessors)
+		i.predecessors = kept
+	}
 }

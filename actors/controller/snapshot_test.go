@@ -2,7 +2,10 @@ package controller
 
 import (
 	"reflect"
+	"slices"
 	"testing"
+
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // Where replicas come and go and come back, a snapshot keeps that they were away:
@@ -33,22 +36,36 @@ func TestASnapshotKnowsWhichPartitionsHaveMoved(t *testing.T) {
 }
 
 func TestANodeLearnsOfItsPredecessorAlsoAcrossASnapshot(t *testing.T) {
-	r, leader := newReplay(), newEdit(emptyImage())
-	for _, b := range []Broker{{Node: 1, Incarnation: 10}, {Node: 1, Incarnation: 20}, {Node: 2, Incarnation: 10}, {Node: 2, Incarnation: 20}} {
-		r.now.broker(b)
-		leader.broker(b)
-	}
-	leader.broker(Broker{Node: 2, Incarnation: 30}) // which only the snapshot tells
-	parts, err := leader.image.snapshot(0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, part := range parts {
-		if err := r.add(part); err != nil {
+	for name, c := range map[string]struct {
+		earlierRelease bool
+		want           uint64
+	}{"this release": {want: 20}, "an earlier release": {earlierRelease: true}} {
+		r, leader := newReplay(), newEdit(emptyImage())
+		for n, b := range []Broker{{Node: 1, Incarnation: 10}, {Node: 1, Incarnation: 20}, {Node: 2, Store: "a", Incarnation: 10}, {Node: 2, Store: "b", Incarnation: 20}} {
+			r.now.at, leader.at = record.Offset(n), record.Offset(n)
+			r.now.broker(b)
+			leader.broker(b)
+		}
+		leader.at++
+		leader.broker(Broker{Node: 2, Store: "a", Incarnation: 30}) // which only the snapshot tells
+		if c.earlierRelease {
+			leader.image.predecessors = nil
+		}
+		parts, err := leader.image.snapshot(0)
+		if err != nil {
 			t.Fatal(err)
 		}
-	}
-	if one, two := r.now.image.Predecessor(1), r.now.image.Predecessor(2); one.Incarnation != 10 || two.Incarnation != 0 {
-		t.Errorf("the predecessors are %+v and %+v", one, two)
+		for _, part := range parts {
+			if err := r.add(part); err != nil {
+				t.Fatal(err)
+			}
+		}
+		got := r.now.image
+		if one, two := got.Predecessor(1), got.Predecessor(2); one.Incarnation != 10 || two.Incarnation != c.want {
+			t.Errorf("a snapshot of %s: the predecessors are %+v and %+v", name, one, two)
+		}
+		if !slices.Equal(got.Brokers, leader.image.Brokers) {
+			t.Errorf("a snapshot of %s: the nodes are %+v, want %+v", name, got.Brokers, leader.image.Brokers)
+		}
 	}
 }

@@ -161,7 +161,7 @@ func (ks *kafkaService) startAlone(ctx context.Context) (*broker.Broker, error) 
 	c := ks.env.Config.Cluster
 	env.Others = len(c.Routes) > 0 || c.URL != "" || !strings.HasSuffix(c.Listen, ":0") // others may dial a fixed port
 	env.StoreID, env.Incarnation, env.Sequence = ks.env.store.ID(), ks.env.incarnation, ks.env.store.Sequence
-	env.LastIncarnation = ks.env.lastIncarnation
+	env.EarlierRuns = ks.env.earlierRuns
 	return broker.Start(ctx, env)
 }
 

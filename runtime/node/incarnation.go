@@ -3,31 +3,56 @@ package node
 import (
 	"encoding/binary"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/sluicehq/sluice/persistence"
 )
 
-var incarnationKey = persistence.NodeKey("incarnation")
+var (
+	incarnationKey = persistence.NodeKey("incarnation")
+	// runsKey lists the store's last incarnations. Earlier releases change only incarnationKey.
+	runsKey = persistence.NodeKey("runs")
+)
+
+// runsMax is how many starts in a row may fail before a run on another directory is forgotten.
+const runsMax = 1000
 
 // incarnations number the processes of a node. Of two, others take the one with the higher number.
 type incarnations struct {
 	// incarnation is the time of this process's start in nanoseconds, or more where the clock was set back.
 	incarnation uint64
-	// lastIncarnation is that of the store's last run, or the time of its restore; 0: unknown.
-	lastIncarnation uint64
-	unsaved         bool
+	earlierRuns []uint64 // see broker.Env
+	unsaved     bool
 }
 
 func nextIncarnation(store *persistence.Store, now time.Time, log *slog.Logger) incarnations {
 	next := incarnations{incarnation: uint64(now.UnixNano()), unsaved: true}
 	if v, _, _ := store.Get(incarnationKey); len(v) == 8 { // after an error it is unknown
 		last := binary.BigEndian.Uint64(v)
-		restored, _ := store.Restored() // the broker reports the error
-		next.incarnation, next.lastIncarnation = max(next.incarnation, last+1), max(last, restored.Incarnation*uint64(time.Microsecond))
+		restored, _ := store.Restored()    // the broker reports the error
+		listed, _, _ := store.Get(runsKey) // without it, the last one is known
+		next.incarnation = max(next.incarnation, last+1)
+		next.earlierRuns = earlierRuns(listed, last, restored.Incarnation*uint64(time.Microsecond))
 	}
 	next.saveIncarnation(store, log)
 	return next
+}
+
+// earlierRuns takes the values of runsKey and incarnationKey, and the time of the last restore or 0.
+func earlierRuns(listed []byte, last, restoredAt uint64) []uint64 {
+	var runs []uint64
+	for ; len(listed) >= 8; listed = listed[8:] {
+		runs = append(runs, binary.BigEndian.Uint64(listed))
+	}
+	if len(runs) == 0 || runs[len(runs)-1] != last {
+		runs = []uint64{last}
+	}
+	if runs[0] < restoredAt {
+		runs = slices.DeleteFunc(runs, func(run uint64) bool { return run <= restoredAt })
+		runs = slices.Insert(runs, 0, restoredAt)
+	}
+	return runs[max(0, len(runs)-runsMax):]
 }
 
 // saveIncarnation can be repeated: a node starts on a full disk too.
@@ -35,7 +60,12 @@ func (i *incarnations) saveIncarnation(store *persistence.Store, log *slog.Logge
 	if !i.unsaved {
 		return
 	}
-	err := store.Do(&persistence.Write{Sets: []persistence.KV{{Key: incarnationKey, Value: binary.BigEndian.AppendUint64(nil, i.incarnation)}}})
+	var runs []byte
+	for _, run := range i.earlierRuns {
+		runs = binary.BigEndian.AppendUint64(runs, run)
+	}
+	own := binary.BigEndian.AppendUint64(nil, i.incarnation)
+	err := store.Do(&persistence.Write{Sets: []persistence.KV{{Key: incarnationKey, Value: own}, {Key: runsKey, Value: append(runs, own...)}}})
 	i.unsaved = err != nil
 	if i.unsaved {
 		log.Warn("cannot store the node's incarnation number; the next start may take the directory for an old copy", "err", err)

@@ -41,6 +41,7 @@ type Cluster struct {
 	t        testing.TB
 	founders []int32
 	log      *slog.Logger
+	runs     map[string][]uint64 // the incarnations that have used each directory
 }
 
 // Node is one broker of a Cluster.
@@ -66,7 +67,7 @@ func StartCluster(t testing.TB, racks ...string) *Cluster {
 
 func startCluster(t testing.TB, dataDisks bool, racks []string) *Cluster {
 	t.Helper()
-	c := &Cluster{Net: transport.NewMemory(), Nodes: map[int32]*Node{}, t: t, log: logOnFailure(t)}
+	c := &Cluster{Net: transport.NewMemory(), Nodes: map[int32]*Node{}, t: t, log: logOnFailure(t), runs: map[string][]uint64{}}
 	for i := range racks {
 		c.founders = append(c.founders, int32(i+1))
 	}
@@ -165,6 +166,8 @@ func (c *Cluster) Start(n int32) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), startMax)
 	defer cancel()
+	incarnation, earlier := uint64(time.Now().UnixNano()), c.runs[is.dir]
+	c.runs[is.dir] = append(earlier, incarnation)
 	is.Broker, err = broker.Start(ctx, broker.Env{
 		Store: is.store, Tree: supervise.NewTree(is.system, c.log), Log: c.log.With("on", n),
 		Settings: broker.Settings{
@@ -172,7 +175,7 @@ func (c *Cluster) Start(n int32) {
 			OffsetsPartitions: 2, TransactionsPartitions: 2, Groups: groups(), Configs: is.disk.configs(is.dir),
 		},
 		Exchange: exchange, Founders: founders, Others: len(c.Nodes) > 1, Name: "n" + strconv.Itoa(int(n)), StoreID: is.store.ID(),
-		Incarnation: uint64(time.Now().UnixNano()),
+		Incarnation: incarnation, EarlierRuns: earlier,
 		Peers: func(fn func(int32, bool)) func() {
 			return is.transport.Watch(func(p transport.Peer) { fn(p.Node, p.Up) })
 		},
