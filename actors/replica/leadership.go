@@ -15,7 +15,7 @@ import (
 // copy, since a follower that is behind may need it longer than whoever proposed:
 // they may be used again at once. Turn has to be called next.
 func (m *Member) Propose(data ...[]byte) error {
-	if !m.Leading() {
+	if !m.Leading() || m.solo != nil && m.solo.stale {
 		return ErrNotLeader
 	}
 	if m.solo != nil {

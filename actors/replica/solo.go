@@ -36,6 +36,8 @@ type solo struct {
 	changes []*raftpb.ConfChangeV2
 	heard   []*raftpb.Message
 	limit   int
+	// stale: heard says that the store is an old copy. A later proposal would get offsets that were given out.
+	stale bool
 }
 
 // heardMax bounds the messages that wait for a machine; raft repeats the others.
@@ -99,6 +101,7 @@ func (s *solo) step(msg *raftpb.Message) {
 	}
 	s.want()
 	s.heard = append(s.heard, msg)
+	s.stale = s.stale || msg.GetType() == msgStale
 }
 
 // turn makes writes of what was proposed, and gives out what is on disk.

@@ -1,6 +1,7 @@
 package replica_test
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -224,5 +225,16 @@ func TestTheOnlyMemberAnswersAloneAndYieldsToALaterTermOnly(t *testing.T) {
 	}
 	if want := []string{"0 a", "1 b"}; !slices.Equal(o.committed, want) {
 		t.Errorf("committed %q, want %q", o.committed, want)
+	}
+}
+
+// A machine takes over with the proposals that wait, before it hears the reason.
+func TestTheOnlyMemberTakesNoProposalOnceItHearsThatItsStoreIsOld(t *testing.T) {
+	o := newOwner(t, 1, t.TempDir(), persistence.Always, 1)
+	o.propose("a")
+	o.settle()
+	o.member.Step(&raftpb.Message{Type: replica.MsgStale.Enum()})
+	if err := o.member.Propose([]byte("b")); !errors.Is(err, replica.ErrNotLeader) {
+		t.Errorf("propose: got %v, want %v", err, replica.ErrNotLeader)
 	}
 }
