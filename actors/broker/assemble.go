@@ -34,10 +34,13 @@ func assemble(env Env, restored persistence.Restored) *Broker {
 	skipper := &gapSkipper{env: e, catalog: c, lagReader: sc.lagReader}
 	skipper.loop = newLoop("gap-skipper", skipper.run)
 
+	offsets := &offsetRecorder{env: e, catalog: c, registrar: reg}
+	offsets.loop = newLoop("offset-recorder", offsets.run)
+
 	disks := &diskMonitor{env: e, catalog: c, leaders: l, reports: map[int32]receivedReport{}}
 	disks.loop = newLoop("disk-monitor", disks.monitor)
 	disks.peers.Store(new([]uint64))
-	w := &watchdog{env: e, catalog: c, leaders: l, disks: disks, groups: co, probations: map[partition.ID]*probation{}, reports: map[int32]heardHealth{}}
+	w := &watchdog{env: e, catalog: c, leaders: l, disks: disks, groups: co, offsets: offsets, probations: map[partition.ID]*probation{}, reports: map[int32]heardHealth{}}
 	w.isolation, l.offline = newIsolation(l), w.offline
 	bal := &balancer{e, c, l, disks, w}
 	re := &reassignment{env: e, catalog: c, leaders: l, disks: disks, balancer: bal}
@@ -45,9 +48,6 @@ func assemble(env Env, restored persistence.Restored) *Broker {
 
 	dirs := &LogDirs{env: e, catalog: c, preferred: map[partition.ID]string{}}
 	dirs.loop = newLoop("log-dirs", dirs.run)
-
-	offsets := &offsetRecorder{env: e, catalog: c, registrar: reg}
-	offsets.loop = newLoop("offset-recorder", offsets.run)
 
 	pl := &placement{
 		env: e, catalog: c, registrar: reg, heldLogs: held, coordination: co, progress: co.progress, leaders: l, disks: disks,

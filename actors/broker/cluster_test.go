@@ -367,9 +367,7 @@ func TestTheFounderOfTwoNodesUndoesNothingWithAnOldCopy(t *testing.T) {
 			c.Stop(1)
 			old := c.Copy(1)
 			c.Start(1)
-			want := "first again"
 			if both {
-				want = "first second again"
 				if _, err := c.Nodes[2].Controller().ScaleReplicas(within(t), []controller.ReplicaCount{{Name: "orders", Factor: 2}}); err != nil {
 					t.Fatal(err)
 				}
@@ -384,8 +382,17 @@ func TestTheFounderOfTwoNodesUndoesNothingWithAnOldCopy(t *testing.T) {
 			c.ReadFirst = true // metadata that is known to be old is not read, and then no partition starts
 			c.Start(1)
 			eventually(t, "the copy is found out", func() bool { return c.Nodes[1].Metadata().Status().Unclean })
-			appendTo(t, c.Nodes[1], id, "again")
-			eventually(t, "what is left of the records goes on", func() bool {
+			want := "first second again"
+			if both {
+				appendTo(t, c.Nodes[1], id, "again")
+			} else {
+				want = "first" // nobody can say which offsets are unused
+				eventually(t, "the only replica refuses records", func() bool {
+					to, err := c.Nodes[1].Target(id)
+					return err == nil && errors.Is(appended(to, batchOf(t, "again")).Err, partition.ErrTooFew)
+				})
+			}
+			eventually(t, "what is left of the records can be read", func() bool {
 				r, err := c.Nodes[1].Catalog.Partition(id)
 				return err == nil && texts(r) == want
 			})

@@ -103,7 +103,7 @@ func (b Broker) RegisterListeners(ctx context.Context, host string, port int32, 
 // Problems are what a node of the cluster, which may be this one, reports as wrong with itself.
 func (b Broker) Problems(node int32) []Problem { return b.watchdog.Problems(node) }
 
-// Warnings name the full data disks and the recent losses of a node of the cluster, which may be this one.
+// Warnings name the full data disks, the recent losses and the unrecorded offsets of a node of the cluster, which may be this one.
 func (b Broker) Warnings(node int32) []string { return b.watchdog.report(node).Warnings }
 
 // ReportActors tells the other nodes what is wrong with the actors, in place of a watchdog that does not run.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
@@ -12,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/internal/cluster/inventory"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -36,27 +38,38 @@ type offsetRecorder struct {
 	env       *nodeEnv
 	catalog   *Catalog
 	registrar *registrar
+	passed    task.Broadcast
 
-	mu sync.Mutex // guards skip
-	// skip is the highest offset at which a partition is about to continue.
-	skip record.Offset
+	mu sync.Mutex // guards the rest
+	// wanted is the highest offset that a partition is about to reach, and refused the highest that it was denied.
+	wanted, refused record.Offset
+	// unrecorded is the highest that the last pass has failed to record.
+	unrecorded record.Offset
 }
 
 // run is an incarnation of broker/offset-recorder.
 func (r *offsetRecorder) run(in *service.Run) {
 	r.loop.every(in.Ctx, recordEvery, func() {
-		if err := r.pass(in.Ctx); err != nil {
+		high, err := r.pass(in.Ctx)
+		if err != nil {
 			r.env.Log.Debug("cannot record the highest offset of the single-replica partitions; retrying", "err", err)
+		} else {
+			high = 0
 		}
+		r.mu.Lock()
+		r.unrecorded = high
+		r.mu.Unlock()
+		r.passed.Wake()
 	})
 }
 
-func (r *offsetRecorder) pass(ctx context.Context) error {
+// pass returns the offset that it has tried to record.
+func (r *offsetRecorder) pass(ctx context.Context) (high record.Offset, err error) {
 	image := r.catalog.image()
-	if len(image.Brokers) < 2 || !r.registrar.informed(image) { // a lone node's metadata goes with its directory
-		return nil
+	coverage := r.coverage(image)
+	if coverage.lone || !coverage.informed {
+		return 0, nil
 	}
-	var high record.Offset
 	r.catalog.Partitions(func(ref partition.Ref) {
 		if hw := ref.HighWatermark(); hw > high && r.catalog.alone(ref.ID()) {
 			high = hw
@@ -64,21 +77,21 @@ func (r *offsetRecorder) pass(ctx context.Context) error {
 	})
 	reached, change := r.recorded(image)
 	r.mu.Lock()
-	high = min(max(high, r.skip), recordedMax)
+	high = min(max(high, r.wanted), recordedMax)
 	r.mu.Unlock()
 	if high < reached+recordStep {
-		return nil
+		return 0, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, peerMax)
 	defer cancel()
 	control := r.catalog.Controller()
 	if !image.AnyEnabled() { // any feature shows that all nodes read objects
 		if err := control.Enable(ctx, controller.FeatureRecovery); err != nil {
-			return err
+			return high, err
 		}
 	}
 	change.Value, _ = json.Marshal(nodeOffsets{high}) // it has only a number
-	return control.AlterObjects(ctx, change)
+	return high, control.AlterObjects(ctx, change)
 }
 
 // recorded also returns a change that fails if image is outdated, so that the record never falls.
@@ -93,23 +106,77 @@ func (r *offsetRecorder) recorded(image *controller.Image) (record.Offset, contr
 	return value.Reached, controller.ObjectChange{Kind: inventory.Node, Name: name, IfVersion: o.Version}
 }
 
-// unused is for partition.Env.
-func (r *offsetRecorder) unused(id partition.ID, topic controller.TopicID, own record.Offset, restored bool) record.Offset {
-	image := r.catalog.image()
-	var reached record.Offset
-	if r.catalog.alone(id) && !isMirror(image, topic) { // a mirror has its source's offsets
-		reached, _ = r.recorded(image)
+func (r *offsetRecorder) coverage(image *controller.Image) offsetCoverage {
+	reached, _ := r.recorded(image)
+	return offsetCoverage{
+		lone: len(image.Brokers) == 1, informed: r.registrar.informed(image),
+		recordable: image.AnyEnabled() || image.ServesStreamsGroups(), reached: reached,
 	}
-	return r.registrar.superseded.absence().unused(own, reached, restored)
 }
 
-// skipped has the offset at which a partition continues recorded at once, since the next start may come soon.
-func (r *offsetRecorder) skipped(id partition.ID, to record.Offset) {
-	if !r.catalog.alone(id) {
-		return
-	}
+// want has an offset recorded at once.
+func (r *offsetRecorder) want(offset record.Offset) {
 	r.mu.Lock()
-	r.skip = max(r.skip, to)
+	r.wanted = max(r.wanted, offset)
 	r.mu.Unlock()
 	r.loop.nudge()
+}
+
+// Reserve is for partition.Env. It waits only while a controller is known.
+func (r *offsetRecorder) Reserve(ctx context.Context, end record.Offset) (limit record.Offset, err error) {
+	ctx, cancel := context.WithTimeout(ctx, peerMax)
+	defer cancel()
+	ask := sync.OnceFunc(func() { r.want(end) })
+	_ = r.passed.Until(ctx, func() bool { // err says what is missing
+		image := r.catalog.image()
+		limit, err = r.coverage(image).limit(end)
+		if err != nil {
+			ask()
+		}
+		return err == nil || image.Controller <= 0
+	})
+	if err != nil {
+		r.mu.Lock()
+		r.refused = max(r.refused, end)
+		r.mu.Unlock()
+	}
+	return limit, err
+}
+
+// warnings has at most one.
+func (r *offsetRecorder) warnings() []string {
+	r.mu.Lock()
+	refused, unrecorded := r.refused, r.unrecorded
+	r.mu.Unlock()
+	if refused == 0 && unrecorded == 0 {
+		return nil
+	}
+	return r.coverage(r.catalog.image()).warnings(refused, unrecorded)
+}
+
+// partitionOffsets is the recorder as one partition uses it.
+type partitionOffsets struct {
+	*offsetRecorder
+	id        partition.ID
+	topic     controller.TopicID
+	resumesAt atomic.Int64 // the last result of Unused
+}
+
+// Unused is for partition.Env.
+func (p *partitionOffsets) Unused(own record.Offset, restored bool) record.Offset {
+	image := p.catalog.image()
+	var reached record.Offset
+	if p.catalog.alone(p.id) && !isMirror(image, p.topic) { // a mirror has its source's offsets
+		reached, _ = p.recorded(image)
+	}
+	unused := p.registrar.superseded.absence().unused(own, reached, restored)
+	p.resumesAt.Store(int64(unused))
+	return unused
+}
+
+// skipped has the offset at which the partition continues recorded at once, since the next start may come soon.
+func (p *partitionOffsets) skipped() {
+	if p.catalog.alone(p.id) {
+		p.want(record.Offset(p.resumesAt.Load()))
+	}
 }

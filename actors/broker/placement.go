@@ -24,7 +24,6 @@ import (
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/internal/topic/logcleaner"
 	"github.com/sluicehq/sluice/internal/topic/scaling"
-	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // placement makes the replicas and coordinators on this node those of the metadata. One
@@ -135,7 +134,7 @@ const aloneAfter = 5 * time.Second
 
 // holdBack says for how long nothing is to be started: the cluster may know
 // better what this node has to do, and whether its store is an old copy. A node
-// whose cluster does not answer starts the partitions that are on it alone.
+// whose cluster does not answer starts the partitions that are on it alone, for reading.
 func (pl *placement) holdBack(image *controller.Image, since time.Time) time.Duration {
 	if pl.registrar.current(image) {
 		return 0
@@ -295,16 +294,11 @@ func (pl *placement) startPartition(image *controller.Image, t *controller.Topic
 	}
 	env.Only = func() bool { return pl.registrar.only(env.ID) }
 	id := env.ID
-	var resumesAt atomic.Int64
-	topic := t.ID
-	env.Unused = func(own record.Offset, restored bool) record.Offset {
-		unused := pl.offsets.unused(id, topic, own, restored)
-		resumesAt.Store(int64(unused))
-		return unused
-	}
+	offsets := &partitionOffsets{offsetRecorder: pl.offsets, id: id, topic: t.ID}
+	env.Offsets = offsets
 	env.ElectedUnclean = func() {
 		pl.catalog.uncleanElections.Add(1)
-		pl.offsets.skipped(id, record.Offset(resumesAt.Load()))
+		offsets.skipped()
 		// The tier reports what it cannot bring back, and a restore what it has lost.
 		if (lost || pl.registrar.behind()) && pl.catalog.alone(id) && !env.InStore() {
 			pl.catalog.losses.add(id, time.Now())

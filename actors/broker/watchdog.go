@@ -35,6 +35,7 @@ type watchdog struct {
 	disks     *diskMonitor
 	isolation *isolation
 	groups    *Coordination
+	offsets   *offsetRecorder
 
 	// These belong to run.
 	disk          slowDisk
@@ -67,6 +68,7 @@ func (w *watchdog) check() {
 	giveWay := w.checkDisk(&report, peers)
 	w.checkDataDisks(&report)
 	report.Warnings = append(report.Warnings, w.catalog.losses.warnings(time.Now())...)
+	report.Warnings = append(report.Warnings, w.offsets.warnings()...)
 	found := w.env.Tree.Check()
 	w.checkReplicas(&report, found, giveWay)
 	w.checkLinks(&report)

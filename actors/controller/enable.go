@@ -86,6 +86,9 @@ func (r Ref) CanEnable(ctx context.Context, f Feature) error {
 
 // confirmSupport returns a *Refusal unless every node confirms that it understands f.
 func (r Ref) confirmSupport(ctx context.Context, f Feature) error {
+	if f == FeatureRecovery && r.Image().ServesStreamsGroups() { // those came later, so a node that is down need not say it
+		return nil
+	}
 	brokers := r.Image().Brokers
 	obstacles := make([]string, len(brokers))
 	var all task.Group

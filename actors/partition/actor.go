@@ -88,6 +88,7 @@ func (a *Actor) start(in *supervise.Incarnation) {
 		a.startCore(log)
 	}
 	a.watch.wake()
+	a.refuseHeld(ErrInterrupted)
 	a.abandon(&a.taken, ErrInterrupted)
 }
 
@@ -141,11 +142,11 @@ var restoreGapKey = stateKey{persistence.KeyConfState, 'o'}
 // unused is an offset from which on this node has given out none.
 func (a *Actor) unused() record.Offset {
 	log := a.log.Load()
-	if a.Unused == nil {
+	if a.Offsets == nil {
 		return log.Unused()
 	}
 	_, restored, _ := log.Get(restoreGapKey.in(log)) // after an error, the wider gap is safe
-	return a.Unused(log.Unused(), restored)
+	return a.Offsets.Unused(log.Unused(), restored)
 }
 
 // only says whether no other node has a replica. One whose log was begun anew has heard
@@ -260,7 +261,9 @@ func (a *Actor) turnOnline() {
 		a.core.tick(now)
 	}
 	w.ticks = 0
-	a.accept(w.appends)
+	if !a.awaitsOffsets(w.appends) {
+		a.accept(w.appends)
+	}
 	a.drive()
 	for i, c := range w.calls {
 		if a.offline() {
@@ -330,6 +333,7 @@ func (a *Actor) stop() {
 	if online {
 		a.core.close()
 	}
+	a.refuseHeld(ErrNotLeader)
 	a.abandon(&left, ErrNotLeader)
 	if online && a.core.keepLast() {
 		a.inbox.settle()

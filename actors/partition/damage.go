@@ -213,6 +213,7 @@ func (a *Actor) turnOffline() {
 			c.offline(a)
 		}
 	}
+	a.refuseHeld(a.notServing())
 	a.abandon(w, a.notServing())
 	h := a.health.Load() // health names the disk instead
 	h.compaction.Done()

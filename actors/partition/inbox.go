@@ -52,6 +52,14 @@ func (b *inbox) append(a *pending) (wake bool, err error) {
 	return b.wake(), nil
 }
 
+// putBack puts batches that the actor has taken ahead of those that wait. Only the actor calls it, and it closes the inbox.
+func (b *inbox) putBack(list []*pending) (wake bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.work.appends = append(list, b.work.appends...)
+	return b.wake()
+}
+
 // call has the actor do something.
 func (b *inbox) call(c call) (wake bool, err error) {
 	b.mu.Lock()

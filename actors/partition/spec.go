@@ -24,7 +24,6 @@ import (
 	"github.com/sluicehq/sluice/internal/topic/topicstats"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
-	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // Env is what a partition is started with.
@@ -74,9 +73,8 @@ type Env struct {
 	// ElectedUnclean is called when this replica was elected although it may lack committed entries.
 	// It may be nil, and must not block.
 	ElectedUnclean func()
-	// Unused raises own, the first offset that the log is certain not to have given out, above those of the
-	// node's other directories. restored says that a restore has chosen own. It may be nil, and must not block.
-	Unused func(own record.Offset, restored bool) record.Offset
+	// Offsets knows of the node's other data directories; nil: there are none.
+	Offsets nodeOffsets
 	// Restored is the tier that a new log continues; zero: it starts empty.
 	Restored tierstore.Head
 	// Stats counts the batches that are committed through this replica; it may be nil.
@@ -140,10 +138,11 @@ type part struct {
 	leave      func()     // the exchange
 
 	// The actor's own, over its lives.
-	ahead   int64 // the wall time, of an even one, at the last look for silent producers
-	taken   work  // being worked on
-	pass    *partitionlog.Pass
-	resting bool // the exchange has been told that no ticks are needed
+	ahead    int64 // the wall time, of an even one, at the last look for silent producers
+	taken    work  // being worked on
+	pass     *partitionlog.Pass
+	reserved reservation
+	resting  bool // the exchange has been told that no ticks are needed
 	// elsewhere: with who the members are, see replica.ErrElsewhere.
 	elsewhere bool
 	following bool // the exchange has been told that another node leads
