@@ -181,7 +181,7 @@ func TestWhatAHangingInterceptorHoldsAtAStopBecomesDeadLetters(t *testing.T) {
 	eventually(t, "the source has read", func() bool { return r.Status().Ledger.Received == 2 })
 	r.stop()
 	letters, err := os.ReadFile(filepath.Join(r.node.Dir, "dead-letters", "a", "r.source.jsonl"))
-	if strings.Count(string(letters), `"stopped"`) != 2 || r.LeftBehind() != nil {
+	if strings.Count(string(letters), `"stopped"`) != 2 || !strings.HasPrefix(fmt.Sprint(r.LeftBehind()), "2 events did not reach") {
 		t.Errorf("the dead letters are %s (%v), and the stop reports %v", letters, err, r.LeftBehind())
 	}
 }

@@ -152,7 +152,7 @@ func (c *deadCounts) add(letters []deadletter.Letter) (total int64) {
 		c.byRule = map[string]int64{}
 	}
 	for i := range letters {
-		if l := &letters[i]; passedAll(l) {
+		if l := &letters[i]; l.Code == deadletter.CodeStopped {
 			c.byRule[l.Code]++
 		} else {
 			c.byRule["interceptor "+l.Interceptor]++
@@ -162,8 +162,8 @@ func (c *deadCounts) add(letters []deadletter.Letter) (total int64) {
 	return c.total
 }
 
-// DeadLetters is how many records each interceptor wrote to the dead-letter file. Those that no
-// channel took at a stop are under "stopped".
+// DeadLetters is how many records each interceptor wrote to the dead-letter file. Those that had
+// reached no channel at a stop are under "stopped".
 func (r Ref) DeadLetters() map[string]int64 {
 	r.spec.dead.mu.Lock()
 	defer r.spec.dead.mu.Unlock()

@@ -178,6 +178,7 @@ func (h *agentHost) interruptible(ctx context.Context) (context.Context, context
 
 // changeOrRestore is change, which goes back to old if it fails.
 func (h *agentHost) changeOrRestore(ctx context.Context, old, next *topologies.Topology) error {
+	h.stops.Begin(next.Name)
 	err := h.change(ctx, next.Name, old, next)
 	if err == nil {
 		return nil

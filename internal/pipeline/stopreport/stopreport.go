@@ -3,7 +3,6 @@
 package stopreport
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"strings"
@@ -42,33 +41,77 @@ func DeadLettersPart(topology string) string { return "topology/" + topology + d
 // UnpublishedPart is the same for an UnpublishedError.
 func UnpublishedPart(topology string) string { return "topology/" + topology + "/unpublished" }
 
-// Log has the newest report of each part. The zero Log is empty, and safe for concurrent use.
+// Log has, for each part, the reports of the last change that made any. The zero Log is empty, and
+// safe for concurrent use.
 type Log struct {
 	mu     sync.Mutex
 	byPart map[string]report
 }
 
+// textsMax bounds the texts of one report. Further ones are only counted.
+const textsMax = 20
+
 type report struct {
-	at   time.Time
-	text string
+	at       time.Time
+	topology string
+	texts    []string
+	omitted  int
+	outdated bool // a later change has begun
 }
 
-// Add ignores an err that wraps none of this package's errors.
+// Begin comes before a change of topology, whose reports then replace the earlier ones.
+func (l *Log) Begin(topology string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for part, r := range l.byPart {
+		r.outdated = r.outdated || r.topology == topology
+		l.byPart[part] = r
+	}
+}
+
+// Add takes all of this package's errors that err wraps, and ignores others.
 func (l *Log) Add(topology string, err error) {
+	switch e := err.(type) {
+	case LostError:
+		l.add(topology, LostPart(topology), string(e))
+	case UnpublishedError:
+		l.add(topology, UnpublishedPart(topology), string(e))
+	case DeadLettersError:
+		l.add(topology, DeadLettersPart(topology), string(e))
+	case interface{ Unwrap() error }:
+		l.Add(topology, e.Unwrap())
+	case interface{ Unwrap() []error }:
+		for _, one := range e.Unwrap() {
+			l.Add(topology, one)
+		}
+	}
+}
+
+func (l *Log) add(topology, part, text string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.byPart == nil {
 		l.byPart = map[string]report{}
 	}
-	if lost, ok := errors.AsType[LostError](err); ok {
-		l.byPart[LostPart(topology)] = report{time.Now(), string(lost)}
+	r := l.byPart[part]
+	if r.outdated || time.Since(r.at) > reportTime {
+		r = report{topology: topology}
 	}
-	if unpublished, ok := errors.AsType[UnpublishedError](err); ok {
-		l.byPart[UnpublishedPart(topology)] = report{time.Now(), string(unpublished)}
+	r.at = time.Now()
+	if len(r.texts) < textsMax {
+		r.texts = append(r.texts, servertext.OneLine(text))
+	} else {
+		r.omitted++
 	}
-	if dead, ok := errors.AsType[DeadLettersError](err); ok {
-		l.byPart[DeadLettersPart(topology)] = report{time.Now(), string(dead)}
+	l.byPart[part] = r
+}
+
+func (r report) String() string {
+	text := fmt.Sprintf("at %s, %s", r.at.UTC().Format("15:04:05.000 MST"), strings.Join(r.texts, "; "))
+	if r.omitted > 0 {
+		text += fmt.Sprintf("; the log has %d more", r.omitted)
 	}
+	return text
 }
 
 // Recent returns the reports by part. Each has its time, so that a repeated loss reads differently.
@@ -80,7 +123,7 @@ func (l *Log) Recent(hasDeadLetters bool) map[string]string {
 	texts := map[string]string{}
 	for part, r := range l.byPart {
 		if hasDeadLetters || !strings.HasSuffix(part, deadLettersSuffix) {
-			texts[part] = fmt.Sprintf("at %s, %s", r.at.UTC().Format("15:04:05.000 MST"), servertext.OneLine(r.text))
+			texts[part] = r.String()
 		}
 	}
 	return texts

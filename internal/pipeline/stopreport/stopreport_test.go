@@ -2,6 +2,7 @@ package stopreport
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -25,5 +26,26 @@ func TestReportsAreShownUntilTheyAreOutOfDate(t *testing.T) {
 		if got := log.Recent(true); len(got) > 0 {
 			t.Errorf("got %q, want them expired", got)
 		}
+	})
+}
+
+func TestAChangeReportsTheDeadLettersOfAllItsComponents(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log Log
+		want := func(text string) {
+			t.Helper()
+			if got := log.Recent(true)[DeadLettersPart("shop")]; got != "at 00:00:00.000 UTC, "+text {
+				t.Errorf("got %q, want %q", got, text)
+			}
+		}
+		log.Add("shop", errors.Join(DeadLettersError("r1"), errors.Join(LostError("gone"), DeadLettersError("c1"))))
+		log.Begin("other")
+		log.Add("shop", DeadLettersError("c2"))
+		log.Begin("shop")
+		want("r1; c1; c2")
+		for range textsMax + 2 {
+			log.Add("shop", DeadLettersError("c3"))
+		}
+		want(strings.Repeat("c3; ", textsMax) + "the log has 2 more")
 	})
 }
