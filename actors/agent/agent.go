@@ -90,12 +90,15 @@ type Agent struct {
 	carried int64 // events that were staged for S3 when the agent started
 	losses  stagingLosses
 
-	emptying   sync.Mutex // held while memory channels become dead letters; after changing, before mu
-	leftBehind error      // by its stop, under emptying
+	emptying   sync.Mutex    // held while memory channels become dead letters; after changing, before mu
+	leftBehind error         // by its stop, under emptying
+	emptied    chan struct{} // closed when Stop has set leftBehind
+	emptiedBy  time.Time     // until when LeftBehind waits for that, under mu; zero: it does not
 
-	afterDrain  map[string]sourcePart // the sources that Drain has left running, under changing; nil before it
-	lostInDrain error                 // by the other sources, under changing
-	stopped     bool                  // under changing
+	afterDrain   map[string]sourcePart // the sources that Drain has left running, under changing; nil before it
+	endedInDrain <-chan struct{}       // closed when the other sources have ended, under changing
+	lostInDrain  error                 // by those, once they have
+	stopped      bool                  // under changing
 
 	fields atomic.Pointer[fieldsWanted] // set before any part starts
 }
@@ -142,7 +145,7 @@ func Start(ctx context.Context, env Env, a *topologies.Agent) (*Agent, error) {
 		env.DeadLetters = deadletter.NewStore(env.Dir, env.Store.Cipher())
 	}
 	g := &Agent{
-		env: env, name: a.Name, identity: a.Identity, started: time.Now(),
+		env: env, name: a.Name, identity: a.Identity, started: time.Now(), emptied: make(chan struct{}),
 		now:      &topologies.Agent{Name: a.Name, Compat: a.Compat, Identity: a.Identity},
 		channels: map[string]channelPart{}, sinks: map[string]sinkPart{}, sources: map[string]sourcePart{},
 	}
@@ -475,7 +478,9 @@ func (g *Agent) stop(ctx context.Context, drain func(context.Context, map[string
 	sources, sinks, channels := g.halt()
 	var left error
 	if g.afterDrain != nil {
-		left = errors.Join(g.lostInDrain, g.endSources(ctx, g.afterDrain))
+		left = g.endSources(ctx, g.afterDrain)
+		<-g.endedInDrain
+		left = errors.Join(g.lostInDrain, left)
 	} else {
 		left = g.endSources(ctx, sources)
 		drain(ctx, channels, sinks)

@@ -17,6 +17,19 @@ import (
 // lateHaltMax is how long a sink may take to halt once the time for delivering is over.
 const lateHaltMax = 500 * time.Millisecond
 
+// Input that has no other copy is worth a stop that ends late.
+const (
+	// inputMin is the least time that a source gets for its sockets and pipes. It outlasts a
+	// command that ignores SIGTERM.
+	inputMin = 3 * time.Second
+	// lettersMax is how long a source that is cut off may take to make dead letters of what it has read.
+	lettersMax = 15 * time.Second
+	// forcedLettersMax is that time in a canceled stop, whose process may exit within a second.
+	forcedLettersMax = 250 * time.Millisecond
+	// overtimeMax is how long after Drain's deadline LeftBehind waits for all that.
+	overtimeMax = inputMin + lettersMax + 2*time.Second
+)
+
 // Drain is the part of Stop that waits for destinations, for a node that stops. Sinks deliver until
 // ctx ends, and may store their state until grace does. Sources that listen for senders and store
 // their events durably go on until Stop; serving reports whether there are any. alone says that no
@@ -24,6 +37,9 @@ const lateHaltMax = 500 * time.Millisecond
 func (g *Agent) Drain(ctx, grace context.Context, alone bool) (serving bool) {
 	g.mu.Lock()
 	g.leftBehind = fmt.Errorf("agent %s did not stop within --drain; any events in its memory channels are lost", g.name) // until Stop knows better
+	if end, bounded := grace.Deadline(); bounded && g.holdsInput() {
+		g.emptiedBy = end.Add(overtimeMax)
+	}
 	g.mu.Unlock()
 	g.stopWatchingRemoved()
 	g.changing.Lock()
@@ -37,11 +53,32 @@ func (g *Agent) Drain(ctx, grace context.Context, alone bool) (serving bool) {
 			ending[name] = p
 		}
 	}
-	g.lostInDrain = g.endSources(ctx, ending)
+	ended := make(chan struct{})
+	g.endedInDrain = ended
+	task.Go(task.Logged(g.env.Log, "shutdown"), func() {
+		defer close(ended)
+		g.lostInDrain = g.endSources(ctx, ending)
+	})
+	_ = task.Wait(ctx, ended) // a late source must not cost the sinks their time to commit
 	g.drainBeforeExit(ctx, channels, sinks)
 	g.endSinks(ctx, grace, sinks)
 	g.afterDrain = kept
 	return len(kept) > 0
+}
+
+// holdsInput reports whether the agent may have events only in its memory, sockets or pipes. Under mu.
+func (g *Agent) holdsInput() bool {
+	for _, p := range g.sources {
+		if unacknowledged(p) {
+			return true
+		}
+	}
+	for name, p := range g.channels {
+		if g.hasOnlyCopy(name, p) {
+			return true
+		}
+	}
+	return false
 }
 
 // servesWhileDraining holds for a source whose senders have no other place to go, and lose nothing here.
@@ -97,13 +134,17 @@ func (g *Agent) endSources(ctx context.Context, sources map[string]sourcePart) e
 
 // endSource returns a lower bound of the events that the source loses as it stops.
 func (g *Agent) endSource(ctx context.Context, p sourcePart) (lost int64, err error) {
-	before := p.ref.Counters().Lost.Load()
-	halt := func(ctx context.Context) error {
-		err := p.ref.Halt(ctx)
-		lost = p.ref.Counters().Lost.Load() - before
-		if err != nil && unacknowledged(p) { // it counts these only after its actor has stopped
-			lost += p.ref.Tally().Held
+	before, began := p.ref.Counters().Lost.Load(), time.Now()
+	cutOff := false
+	halt := func(bounded context.Context) error {
+		err := p.ref.Halt(bounded)
+		if err != nil && unacknowledged(p) && errors.Is(bounded.Err(), context.DeadlineExceeded) {
+			more, cancel := context.WithDeadline(context.WithoutCancel(ctx), began.Add(inputMin))
+			defer cancel()
+			err = p.ref.Halt(more)
 		}
+		lost = p.ref.Counters().Lost.Load() - before
+		cutOff = err != nil && unacknowledged(p)
 		return err
 	}
 	limit := haltMax
@@ -111,10 +152,30 @@ func (g *Agent) endSource(ctx context.Context, p sourcePart) (lost int64, err er
 		limit = max(limit, time.Until(end)/2) // so that a longer --drain saves a larger backlog
 	}
 	err = g.endWithin(ctx, limit, halt, p.ref.PID())
+	if cutOff {
+		ended := err == nil && g.awaitLetters(ctx, p)
+		lost = p.ref.Counters().Lost.Load() - before
+		if !ended { // it has yet to count these
+			lost += p.ref.Tally().Held
+		}
+	}
 	if lost > 0 {
 		g.env.Log.Error("source stopped before it had stored its input; at least these events are lost", "agent", g.name, "source", p.ref.Name(), "events", lost)
 	}
 	return lost, err
+}
+
+// awaitLetters reports whether the run of a source whose actor has stopped ends in time.
+func (g *Agent) awaitLetters(ctx context.Context, p sourcePart) bool {
+	ended := make(chan struct{})
+	task.Go(task.Logged(g.env.Log, "shutdown"), func() {
+		defer close(ended)
+		p.spec.AwaitRun()
+	})
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return task.WaitAtMost(ended, forcedLettersMax)
+	}
+	return task.WaitAtMost(ended, lettersMax)
 }
 
 // unacknowledged reports whether a source's input is neither resent nor read again.

@@ -76,6 +76,7 @@ func (g *Agent) emptyAtStop(channels map[string]channelPart, lostInput error) {
 	}
 	g.account()
 	g.leftBehind = errors.Join(left, g.leftStaged())
+	close(g.emptied)
 }
 
 // emptyAtChange is emptyMemory for a channel that Apply stops. LeftBehind waits for it too.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
@@ -186,8 +187,14 @@ func (g *Agent) leftStaged() error {
 }
 
 // LeftBehind says which events were lost with a memory channel or a staging file, or are left staged for S3.
-// It waits for dead letters that are being written.
+// It waits for dead letters that are being written, and after Drain for a Stop that is late with them.
 func (g *Agent) LeftBehind() error {
+	g.mu.Lock()
+	due := g.emptiedBy
+	g.mu.Unlock()
+	if wait := time.Until(due); wait > 0 {
+		task.WaitAtMost(g.emptied, wait)
+	}
 	g.emptying.Lock()
 	defer g.emptying.Unlock()
 	return g.leftBehind

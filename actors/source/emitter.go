@@ -71,8 +71,7 @@ func (e *emitter) shapeAndEmit(ctx context.Context, p *plan, batch *record.Slab,
 	defer p.free()
 	defer batch.Release()
 	if err := e.shapeWithRetries(ctx, p, batch); err != nil {
-		e.ledger.undo(p.records)
-		return err
+		return e.undoOrReject(ctx, p, batch, err)
 	}
 	return e.putOrReject(ctx, p, batch, func(ctx context.Context) error { return e.emit(ctx, p, at) })
 }
@@ -99,11 +98,21 @@ func (e *emitter) shapeWithRetries(ctx context.Context, p *plan, batch *record.S
 // putBackoff is the wait before a batch that was refused is offered again.
 var putBackoff = backoff.Policy{Min: 100 * time.Millisecond, Max: 5 * time.Second}
 
-// pause waits because of why, for all to see.
+// pause waits because of why, for all to see. A halted source that has to empty its sockets and
+// pipes gives up with remoteWait.
 func (e *emitter) pause(ctx context.Context, why error, d time.Duration) error {
+	waiting := ctx
+	if finish.Allowed(ctx) {
+		if e.remoteWait.ctx.Err() != nil {
+			return why
+		}
+		var cancel context.CancelFunc
+		waiting, cancel = e.remoteWait.bound(ctx)
+		defer cancel()
+	}
 	e.Tree.NoteError(e.self, why, d)
 	e.Log.Warn("cannot put batch into its channels; retrying", "err", why, "retry", d)
-	if !backoff.Sleep(ctx, d) {
+	if !backoff.Sleep(waiting, d) && ctx.Err() != nil {
 		return ctx.Err()
 	}
 	e.Tree.Note(e.self, stateRunning, "", 0)

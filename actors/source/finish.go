@@ -33,8 +33,8 @@ func (s *Spec) allowFinish(run context.Context, self *actor.PID) (context.Contex
 	return run, abort
 }
 
-// remoteWait ends when a halted source stops waiting for its Kafka and Java channels. Unlike the
-// others, they cannot be made to take its last input.
+// remoteWait ends when a halted source stops retrying, and stops waiting for its Kafka and Java
+// channels. Unlike the others, they cannot be made to take its last input.
 type remoteWait struct {
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -52,6 +52,20 @@ func (w *remoteWait) limit(halt time.Duration) time.Duration {
 	return min(halt/2, remoteWaitMax)
 }
 
+// bound returns a context that ends with ctx or with w.
+func (w *remoteWait) bound(ctx context.Context) (context.Context, context.CancelFunc) {
+	bounded, cancel := context.WithCancel(ctx)
+	unbind := context.AfterFunc(w.ctx, cancel)
+	return bounded, func() {
+		unbind()
+		cancel()
+	}
+}
+
+// keepsInput reports whether a batch that fails under ctx must become dead letters: its source is
+// halted, and has the only copy. That still holds once the finishing context has ended.
+func (s *Spec) keepsInput(ctx context.Context) bool { return finish.Allowed(ctx) && s.halted.Load() }
+
 func (e *emitter) isRemote(s share) bool {
 	c := e.Channels[s.channel]
 	return c.Durable() && !c.Placed()
@@ -68,22 +82,21 @@ func fullAtStop(ctx context.Context, err error) bool {
 func (e *emitter) putOrReject(ctx context.Context, p *plan, batch *record.Slab, put func(context.Context) error) error {
 	if !finish.Allowed(ctx) || !slices.ContainsFunc(p.required, e.isRemote) {
 		err := put(ctx)
-		if fullAtStop(ctx, err) {
+		if fullAtStop(ctx, err) || err != nil && e.keepsInput(ctx) {
 			return e.rejectIntercepted(batch)
 		}
 		return err
 	}
-	if e.remoteWait.ctx.Err() != nil && ctx.Err() == nil {
+	if e.remoteWait.ctx.Err() != nil {
 		e.ledger.routePlan(p, copiesOf(p.required))
 		e.refuse(p.required)
 		drain(p.optional) // the redrive serves those channels too
 		return e.rejectIntercepted(batch)
 	}
-	waiting, cancel := context.WithCancel(ctx)
+	waiting, cancel := e.remoteWait.bound(ctx)
 	defer cancel()
-	defer context.AfterFunc(e.remoteWait.ctx, cancel)()
 	err := put(waiting)
-	if err != nil && e.halted.Load() && ctx.Err() == nil {
+	if err != nil && e.keepsInput(ctx) {
 		return e.rejectIntercepted(batch)
 	}
 	return err
@@ -91,11 +104,7 @@ func (e *emitter) putOrReject(ctx context.Context, p *plan, batch *record.Slab, 
 
 // rejectIntercepted makes dead letters of a batch that the ledger has written off as refused.
 func (e *emitter) rejectIntercepted(batch *record.Slab) error {
-	rest := rejected{final: true}
-	for i := range batch.Len() {
-		rest.letters = append(rest.letters, deadletter.NewLetter(deadletter.Origin{Source: e.Name}, batch, i,
-			deadletter.CodeStopped, "the source stopped before its channel had taken the event"))
-	}
+	rest := stoppedLetters(deadletter.Origin{Source: e.Name}, batch, notTaken)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if err := e.letters.write(&rest); err != nil {
@@ -107,4 +116,48 @@ func (e *emitter) rejectIntercepted(batch *record.Slab) error {
 		t.DeadLettered += int64(batch.Len())
 	})
 	return nil
+}
+
+// undoOrReject follows err, which has kept a batch from passing its interceptors and selector.
+// The caller keeps its reference to batch.
+func (e *emitter) undoOrReject(ctx context.Context, p *plan, batch *record.Slab, err error) error {
+	if e.keepsInput(ctx) {
+		return e.rejectAll(p, batch)
+	}
+	e.ledger.undo(p.records)
+	return err
+}
+
+// rejectAll makes dead letters of a batch that has not passed all interceptors and the selector.
+func (e *emitter) rejectAll(p *plan, batch *record.Slab) error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	from, reason := deadletter.Origin{Source: e.Name}, notTaken
+	if p.intercepted < len(e.chain) {
+		from.Interceptor, reason = e.letters.names[p.intercepted], notIntercepted
+	}
+	rest := stoppedLetters(from, batch, reason)
+	p.dead.final = true
+	if err := errors.Join(e.letters.write(&p.dead), e.letters.write(&rest)); err != nil {
+		e.ledger.undo(p.records)
+		return err
+	}
+	e.Counters.Lost.Add(int64(rest.discarded))
+	p.dead.letters = append(p.dead.letters, rest.letters...)
+	e.ledger.routePlan(p, 0)
+	return nil
+}
+
+// The reasons in the dead letters of a stop.
+const (
+	notTaken       = "the source stopped before its channel had taken the event"
+	notIntercepted = "the source stopped before the event had passed its interceptors"
+)
+
+func stoppedLetters(from deadletter.Origin, batch *record.Slab, reason string) rejected {
+	rest := rejected{final: true}
+	for i := range batch.Len() {
+		rest.letters = append(rest.letters, deadletter.NewLetter(from, batch, i, deadletter.CodeStopped, reason))
+	}
+	return rest
 }

@@ -20,8 +20,8 @@ var errPaused = fmt.Errorf("the source is paused: %w", channel.ErrFull)
 
 // waitWhilePaused blocks the goroutine that reads, as a full channel would.
 func (s *Spec) waitWhilePaused(ctx context.Context) error {
-	for s.Paused.Load() && !finish.Begun(ctx) {
-		if !backoff.Sleep(ctx, pausePoll) {
+	for s.Paused.Load() && !finish.Begun(ctx) && !s.keepsInput(ctx) {
+		if !backoff.Sleep(ctx, pausePoll) && !s.keepsInput(ctx) {
 			return ctx.Err()
 		}
 	}

@@ -9,7 +9,6 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/sluicehq/sluice/actors/internal/deadletter"
 	"github.com/sluicehq/sluice/actors/internal/finish"
 	"github.com/sluicehq/sluice/actors/internal/jvm"
 	"github.com/sluicehq/sluice/actors/source/api"
@@ -117,8 +116,9 @@ func (q *pipeline) add(ctx context.Context, p *plan, batch *record.Slab, at Chec
 		}
 		q.room.Release(t.weight)
 	}
-	q.discard(t)
-	return err
+	defer p.free()
+	defer batch.Release()
+	return q.undoOrReject(ctx, p, batch, err)
 }
 
 // interceptBefore runs the native interceptors that precede the Java ones.
@@ -164,30 +164,10 @@ func (q *pipeline) completeOnlyCopy(t inTransit) error {
 	if q.ctx.Err() != nil || q.shapeWithRetries(q.ctx, t.plan, t.batch) != nil {
 		return q.rejectAll(t.plan, t.batch)
 	}
-	if q.finishing.Err() != nil { // the source has failed
+	if q.finishing.Err() != nil && !q.halted.Load() { // the source has failed
 		return q.emit(q.ctx, t.plan, t.at)
 	}
 	return q.putOrReject(q.finishing, t.plan, t.batch, func(ctx context.Context) error { return q.emit(ctx, t.plan, t.at) })
-}
-
-// rejectAll makes dead letters of a batch that has not passed all interceptors.
-func (q *pipeline) rejectAll(p *plan, batch *record.Slab) error {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	rest := rejected{final: true}
-	p.dead.final = true
-	q.letters.collect(&rest, min(p.intercepted, len(q.chain)-1))
-	for i := range batch.Len() {
-		q.letters.Add(batch, i, deadletter.CodeStopped, "the source stopped before the event had passed its interceptors")
-	}
-	if err := errors.Join(q.letters.write(&p.dead), q.letters.write(&rest)); err != nil {
-		q.ledger.undo(p.records)
-		return err
-	}
-	q.Counters.Lost.Add(int64(rest.discarded))
-	p.dead.letters = append(p.dead.letters, rest.letters...)
-	q.ledger.routePlan(p, 0)
-	return nil
 }
 
 // receive applies the JVM's reply. Without one, the batch is still to be intercepted.

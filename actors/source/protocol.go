@@ -40,10 +40,14 @@ func (r Ref) AwaitOpen(ctx context.Context) error {
 
 // Halt stops reading and returns when everything read is in its channels.
 func (r Ref) Halt(ctx context.Context) error {
+	r.spec.halted.Store(true) // also if the actor is stopped before it has the message
 	if end, bounded := ctx.Deadline(); bounded {
 		defer time.AfterFunc(r.spec.remoteWait.limit(time.Until(end)), r.spec.remoteWait.cancel).Stop()
 	}
 	_, err := ask.For[Halted](ctx, r.system, r.pid, Halt{})
+	if err != nil {
+		r.spec.remoteWait.cancel()
+	}
 	return err
 }
 

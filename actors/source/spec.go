@@ -62,7 +62,7 @@ type Spec struct {
 	runs      runloop.History
 	opened    chan struct{} // closed when the first run listens, or needs not, or has ended
 	opening   sync.Once
-	halted    atomic.Bool                // it has received Halt
+	halted    atomic.Bool                // it was asked to halt
 	watched   atomic.Pointer[watched]    // the running source, if it reports its own trouble
 	lastLoser atomic.Pointer[lineLoser]  // outlasts its run
 	lister    atomic.Pointer[fileLister] // likewise, if it lists its files

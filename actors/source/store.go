@@ -17,7 +17,7 @@ func (e *emitter) Store(ctx context.Context, batch *record.Slab) error {
 	if err := e.awaitResume(ctx, batch); err != nil {
 		return err
 	}
-	if e.Paused.Load() && !finish.Begun(ctx) {
+	if e.Paused.Load() && !finish.Begun(ctx) && !e.keepsInput(ctx) {
 		batch.Release()
 		return errPaused
 	}
@@ -34,8 +34,7 @@ func (e *emitter) Store(ctx context.Context, batch *record.Slab) error {
 	defer batch.Release()
 	if err := e.shape(p, batch); err != nil {
 		e.Counters.GenericProcessingFail.Add(1)
-		e.ledger.undo(records)
-		return err
+		return e.undoOrReject(ctx, p, batch, err)
 	}
 	for _, s := range p.required {
 		if e.Whole && (s.batch.Len() > e.Channels[s.channel].Capacity() || e.tooLarge(s)) {

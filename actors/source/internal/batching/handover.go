@@ -19,8 +19,9 @@ func HandOver(ctx context.Context, out api.Out, slab *record.Slab, drop bool, co
 		}
 		return err == nil
 	}
-	if err := out.Store(ctx, slab); err != nil {
+	err := out.Store(ctx, slab)
+	if err != nil {
 		counters.Lost.Add(int64(n))
 	}
-	return ctx.Err() == nil
+	return err == nil || ctx.Err() == nil
 }

@@ -285,7 +285,7 @@ func (s *execSource) readLines(ctx, storing context.Context, p *execProcess, r *
 		if c.count() > 0 && time.Since(pushed) >= s.batchTimeout {
 			push()
 		}
-		if storing.Err() != nil || killed || err != nil && !late {
+		if killed || err != nil && !late {
 			break
 		}
 	}

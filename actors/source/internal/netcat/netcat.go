@@ -133,7 +133,8 @@ func (c *netcatConn) takeLines(ctx context.Context) bool {
 			c.Log.Warn("line is longer than max-line-length; closing the connection", "peer", c.conn.RemoteAddr().String(), "limit", c.lineMax)
 			c.answer = fmt.Appendf(c.answer, "FAILED: line exceeds the maximum length (%d chars, including newline)\n", c.lineMax)
 		}
-		ok = (c.flush() || finish.Begun(ctx)) && !tooLong && ctx.Err() == nil
+		answered, ended := c.flush(), ctx.Err() != nil
+		ok = !tooLong && (answered && !ended || !c.ack && (ended || finish.Begun(ctx))) // without acks, nobody resends the rest
 	}
 	c.text = append(c.text[:0], rest...)
 	return ok

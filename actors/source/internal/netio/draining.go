@@ -9,6 +9,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"github.com/sluicehq/sluice/actors/internal/finish"
 )
 
 const (
@@ -92,6 +94,23 @@ func (c *drainingConn) note(n int, emptied bool) {
 	default:
 		c.drained = time.Since(c.caughtUp) >= drainLinger
 	}
+}
+
+// cutOff closes the connection. If the source's time to stop is over, unread input counts as a loss.
+func (c *drainingConn) cutOff() {
+	if finish.Context(c.run).Err() != nil && c.hasUnread() {
+		c.server.Counters.Lost.Add(1)
+		c.server.Log.Warn("source stopped before it had read all that a sender had sent; the rest is lost", "peer", c.RemoteAddr().String())
+	}
+	_ = c.Close()
+}
+
+func (c *drainingConn) hasUnread() bool {
+	n := 0
+	if raw, err := c.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { n, _, _ = syscall.Recvfrom(int(fd), make([]byte, 1), syscall.MSG_PEEK) }) // the socket does not block
+	}
+	return n > 0
 }
 
 // receiveBufferBytes is 0 for a closed connection.

@@ -138,12 +138,15 @@ func (s *TCPServer) run(ctx context.Context, conn net.Conn, handle func(context.
 	defer s.open.Add(-1)
 	defer conn.Close()
 	socket := conn
+	cutOff := func() { socket.Close() }
 	if tcp, ok := conn.(*net.TCPConn); ok && s.Unacknowledged {
 		draining := &drainingConn{TCPConn: tcp, run: ctx, server: s}
 		defer context.AfterFunc(ctx, func() { defer api.Recover(draining.run); draining.begin() })()
 		ctx, conn = finish.Context(ctx), draining
+		cutOff = sync.OnceFunc(draining.cutOff)
+		defer cutOff()
 	}
-	defer context.AfterFunc(ctx, func() { socket.Close() })()
+	defer context.AfterFunc(ctx, func() { defer api.Recover(ctx); cutOff() })()
 	if s.TLS != nil && !s.Layered {
 		secure, err := ShakeHands(ctx, conn, s.TLS)
 		if err != nil {

@@ -3,6 +3,7 @@ package syslog
 import (
 	"bytes"
 	"context"
+	"errors"
 	"net"
 
 	"github.com/sluicehq/sluice/actors/source/api"
@@ -62,6 +63,7 @@ type syslogConn struct {
 	portHeader string
 	port       []byte
 	partial    []byte
+	cutOff     bool // the source has closed the connection, perhaps within a message
 	batch      syslogBatch
 	// What of batch has been read from the connection and is not in a record
 	// yet lies in [from, end) of its buffer.
@@ -97,7 +99,7 @@ func (c *syslogConn) run(ctx context.Context, conn net.Conn) {
 		n, err := conn.Read(c.batch.slab.Tail(size)[:size])
 		c.batch.slab.Advance(n)
 		c.begin(&c.batch)
-		last = err != nil
+		last, c.cutOff = err != nil, errors.Is(err, net.ErrClosed)
 		switch {
 		case n == size:
 			size = min(2*size, syslogReadMax)
@@ -134,6 +136,9 @@ func (c *syslogConn) take(last bool) {
 		case len(b) >= c.eventSize:
 			c.add(&c.batch, c.from, c.from+c.eventSize, true)
 			c.from += c.eventSize
+		case c.cutOff && !c.compat:
+			c.add(&c.batch, c.from, c.end, true)
+			c.from = c.end
 		case last && !c.compat:
 			c.addLine(&c.batch, c.from, c.end)
 			c.from = c.end
