@@ -2,6 +2,7 @@ package channel
 
 import (
 	"context"
+	"log/slog"
 	"maps"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/recordfield"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -36,7 +38,11 @@ func (k *Remote) read(ctx context.Context, to Ref) {
 	}
 	r := &remoteReader{Remote: k, to: to, asker: ask.NewAsker(to.system)}
 	defer r.asker.Close()
-	r.consumer = kafkaclient.NewConsumer(k.consuming)
+	config := k.consuming
+	if k.own == nil && to.spec.Store != nil {
+		config.State = readState{to.spec, k.log}
+	}
+	r.consumer = kafkaclient.NewConsumer(config)
 	var deleting task.Group
 	defer deleting.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -54,6 +60,27 @@ func (k *Remote) read(ctx context.Context, to Ref) {
 		k.log.Error("cannot read the channel's topic", "channel", to.Name(), "err", err)
 		k.health.fail(err, forever)
 	}
+}
+
+// readState is the kafkaclient.State of a Kafka channel.
+type readState struct {
+	spec *Spec
+	log  *slog.Logger
+}
+
+const keyRead = "read"
+
+func (s readState) Load() ([]byte, bool, error) { return s.spec.Store.Get(s.spec.key(keyRead)) }
+
+func (s readState) Save(value []byte) {
+	s.spec.Store.Submit(&persistence.Write{
+		Sets: []persistence.KV{{Key: s.spec.key(keyRead), Value: value}},
+		Done: func(err error) {
+			if err != nil { // the next commit tries again
+				s.log.Debug("cannot store the channel's place in its topic", "err", err)
+			}
+		},
+	})
 }
 
 // awaitOwnTopic creates the topic of a log channel, and retries until ctx ends.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
@@ -30,6 +31,14 @@ var movedTopics = []string{"in.plain", "in.txn", "in.late", "in.stamped"}
 var readersOfMoved = map[string]string{"lake": "in.txn", "pattern-lake": "in.", "source": "in.", "channel": "in.txn"}
 
 func newSecondMove(t *testing.T) *secondMove {
+	m := newMirrored(t)
+	m.here.sluice(0, "now writable", "link promote old")
+	m.deploy()
+	return m
+}
+
+// newMirrored is the site before the promotion, and without its readers.
+func newMirrored(t *testing.T) *secondMove {
 	tier.Long(t)
 	t.Parallel()
 	m := &secondMove{old: newSite(t), here: newSite(t), dir: t.TempDir(), reset: "earliest"}
@@ -43,8 +52,6 @@ func newSecondMove(t *testing.T) *secondMove {
 	m.write(m.old, 2, movedTopics...)
 	m.here.sluice(0, "mirrors 4 topics", "link create old --from "+m.old.addr)
 	m.here.until("link verify old", "equal on both sides")
-	m.here.sluice(0, "now writable", "link promote old")
-	m.deploy()
 	return m
 }
 
@@ -179,11 +186,7 @@ func TestOwnReadersSkipNothingOfASourceThatIsBackAtASnapshot(t *testing.T) {
 			case "before a rollback":
 				m.revertSource()
 				m.here.sluice(0, "", "link rollback old --force --allow-active-groups")
-				for reader := range readersOfMoved {
-					for _, topic := range movedTopics {
-						mayRepeat = append(mayRepeat, reader+" "+topic)
-					}
-				}
+				mayRepeat = allPairs()
 			default:
 				m.revertSource()
 				m.here.tool("topic delete " + strings.Join(movedTopics, " ") + " --yes")
@@ -205,4 +208,60 @@ func TestAChannelWithLatestSkipsNothingOfACopyThatLacksItsGroupsOffset(t *testin
 	m.reset = "latest"
 	m.deploy()
 	m.await("channel in.txn", "source in.plain", "source in.txn", "source in.late", "source in.stamped")
+}
+
+func TestStoppedReadersSkipNothingOfASourceThatHasKeptItsGroupsOffsets(t *testing.T) {
+	for _, when := range []string{"after a rollback", "before a rollback"} {
+		t.Run(when, func(t *testing.T) {
+			m := newSecondMove(t)
+			m.write(m.here, 3, movedTopics...)
+			m.await()
+			m.here.until("group describe channel", "in.txn 0 13 ")
+			m.here.sluice(0, "", "undeploy readers")
+			if when == "before a rollback" {
+				m.revertSource()
+				m.here.sluice(0, "may have reused their offsets", "link rollback old --force")
+			} else {
+				m.here.sluice(0, "", "link rollback old --force")
+				m.revertSource()
+				m.old.seekGroup("channel", "in.txn", 5)
+			}
+			m.copyAgain()
+			m.here.until("group describe channel", "in.txn 0 ")
+			m.here.until("link verify old", "equal on both sides")
+			m.deploy()
+			m.await(allPairs()...)
+		})
+	}
+}
+
+func TestAStoppedChannelSkipsNothingOfAMirrorWhoseSourceHasReusedOffsets(t *testing.T) {
+	m := newMirrored(t)
+	m.deploy()
+	m.await()
+	m.here.until("group describe channel", "in.txn 0 2 ")
+	m.here.sluice(0, "", "undeploy readers")
+	m.revertSource()
+	m.old.seekGroup("channel", "in.txn", 5)
+	m.copyAgain()
+	m.here.until("group describe channel", "in.txn 0 5 ")
+	m.deploy()
+	m.await()
+}
+
+// seekGroup gives a group an offset, as if that had outlived the records.
+func (s *site) seekGroup(group, topic string, offset int64) {
+	offsets := kadm.Offsets{}
+	offsets.AddOffset(topic, 0, offset, -1)
+	harness.Must(s.t, kadm.NewClient(s.client()).CommitAllOffsets(s.t.Context(), group, offsets))
+}
+
+// allPairs lets every reader repeat records of every topic.
+func allPairs() (pairs []string) {
+	for reader := range readersOfMoved {
+		for _, topic := range movedTopics {
+			pairs = append(pairs, reader+" "+topic)
+		}
+	}
+	return pairs
 }

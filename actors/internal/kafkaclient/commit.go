@@ -29,6 +29,7 @@ const (
 type committer struct {
 	group string
 	file  string // "": nothing is kept over a restart
+	state State  // in the place of file; may be nil
 	wake  chan struct{}
 	turn  task.Semaphore // full during a commit
 
@@ -49,20 +50,19 @@ type commitment struct {
 	Group   string `json:"group,omitempty"`
 	SeenMs  int64  `json:"seen,omitempty"` // when this member was last known to own the partition
 	// Overridden is set from when the group has overridden the checkpoint until that is dropped.
-	Overridden bool `json:"overridden,omitempty"`
+	Overridden bool     `json:"overridden,omitempty"`
+	Read       lastRead `json:"read,omitzero"`
 }
 
-func (m *committer) init(group, file string, log *slog.Logger) {
-	m.group = group
+func (m *committer) init(group, file string, state State, log *slog.Logger) {
+	m.group, m.state = group, state
 	m.file, m.wake, m.turn = file, make(chan struct{}, 1), make(chan struct{}, 1)
-	if file != "" {
-		text, err := os.ReadFile(file)
-		if err == nil {
-			err = json.Unmarshal(text, &m.commits)
-		}
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			log.Warn("cannot read the last commits; resuming at the group's offsets", "file", file, "err", err)
-		}
+	text, found, err := m.load()
+	if found {
+		err = json.Unmarshal(text, &m.commits)
+	}
+	if err != nil {
+		log.Warn("cannot read the last commits; resuming at the group's offsets", "file", file, "err", err)
 	}
 	if m.commits == nil {
 		m.commits = map[string]commitment{}
@@ -76,6 +76,20 @@ func (m *committer) init(group, file string, log *slog.Logger) {
 	} else if info, err := os.Stat(file); err == nil { // of an earlier release
 		m.lastSeen = info.ModTime()
 	}
+}
+
+func (m *committer) load() (text []byte, found bool, err error) {
+	if m.state != nil {
+		return m.state.Load()
+	}
+	if m.file == "" {
+		return nil, false, nil
+	}
+	text, err = os.ReadFile(m.file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, false, nil
+	}
+	return text, err == nil, err
 }
 
 func (m *committer) wakeUp() { task.Notify(m.wake) }
@@ -101,6 +115,10 @@ func (m *committer) enter(cluster string) (absence time.Duration) {
 
 // set stores the commitment of a partition that this member owns now. m.mu is held.
 func (m *committer) set(partition Partition, c commitment) {
+	old := m.get(partition)
+	if old.Group == m.group {
+		c.Read = old.Read
+	}
 	c.Cluster = m.cluster
 	c.Group = m.group
 	c.SeenMs = time.Now().UnixMilli()
@@ -166,6 +184,9 @@ func (m *committer) intend(partition Partition, offset int64) {
 
 // save replaces the file. Its loss in a power cut only causes duplicates, so it is not synced.
 func (m *committer) save() error {
+	if m.state != nil {
+		return m.saveState()
+	}
 	if m.file == "" {
 		return nil
 	}
@@ -180,6 +201,26 @@ func (m *committer) save() error {
 	}
 	if err == nil {
 		err = os.Rename(m.file+".new", m.file)
+	}
+	return err
+}
+
+// saveState stores only the partitions of a link's copies, so that other topics cost no write.
+func (m *committer) saveState() error {
+	copies := map[string]commitment{}
+	m.mu.Lock()
+	for partition, c := range m.commits {
+		if c.Read.Copy != 0 {
+			copies[partition] = commitment{Before: none, Now: none, Group: c.Group, Read: c.Read}
+		}
+	}
+	m.mu.Unlock()
+	if len(copies) == 0 {
+		return nil
+	}
+	text, err := json.Marshal(copies)
+	if err == nil {
+		m.state.Save(text)
 	}
 	return err
 }
@@ -300,6 +341,7 @@ func (c *Consumer) committed(offsets map[string]map[int32]kgo.EpochOffset, respo
 			c.commits.observe(partition, sent.Offset)
 			if p := c.progress(partition); p.settled.Offset >= sent.Offset { // else it has jumped back since
 				p.committed, p.dirty = sent.Offset, p.settled.Offset > sent.Offset
+				c.commits.noteRead(partition, p.settled, p.reused)
 			}
 		}
 	}

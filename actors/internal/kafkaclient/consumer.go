@@ -39,6 +39,8 @@ type Config struct {
 	// CommitLog is the file that tells this member's commits from others' after a
 	// restart. It may be empty.
 	CommitLog string
+	// State serves a member without a CommitLog, to remember its place in a link's copies. It may be nil.
+	State State
 
 	Buffer Buffer // may be nil
 
@@ -53,6 +55,13 @@ type Config struct {
 
 	secured          bool // by TLS or SASL
 	defaultAssignors bool
+}
+
+// State is a value that outlives a restart.
+type State interface {
+	Load() (value []byte, found bool, err error)
+	// Save takes value over, and does not block. A crash can leave an earlier value.
+	Save(value []byte)
 }
 
 // Buffer is where the batches that were handed out wait for more.
@@ -109,7 +118,7 @@ func NewConsumer(cfg Config) *Consumer {
 	c := &Consumer{cfg: cfg, partitions: map[Partition]*progress{}, interrupt: func() {}, running: make(chan struct{})}
 	c.subscription.known = make(chan struct{})
 	c.health.log = cfg.Log
-	c.commits.init(cfg.Group, cfg.CommitLog, cfg.Log)
+	c.commits.init(cfg.Group, cfg.CommitLog, cfg.State, cfg.Log)
 	for p, at := range cfg.Checkpoints {
 		c.partitions[p] = &progress{next: at, settled: Position{Offset: none}}
 		c.readsCopy.CompareAndSwap(false, at.Copy != 0)

@@ -40,7 +40,7 @@ func (c *Consumer) resume(ctx context.Context, offsets map[string]map[int32]kgo.
 	cluster, err := c.monitor.describe(ctx, slices.Collect(maps.Keys(offsets)))
 	var histories map[string]scaling.History
 	if err == nil {
-		histories, err = c.describeAssigned(ctx, cluster.topics)
+		histories, err = c.describeAssigned(ctx, offsets, cluster.topics)
 	}
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
@@ -66,6 +66,7 @@ func (c *Consumer) resume(ctx context.Context, offsets map[string]map[int32]kgo.
 				TopicID: cluster.topics[topic].id, Offset: max(committed.Offset, none), Epoch: committed.Epoch, Incarnation: h.Incarnation(index), Copy: h.Copy.Created,
 			}
 			partition := Partition{topic, index}
+			group = c.distrustGroup(partition, group, h.Copy, moves[partition].reused)
 			arrives := c.commits.elsewhere(partition) && c.progress(partition).next.Offset != none
 			start, ok := c.resumePartition(partition, group, cluster.topics[topic], h.Copy, mayHaveExpired, moves)
 			if !ok {
@@ -120,7 +121,12 @@ func (c *Consumer) resumePartition(partition Partition, group Position, topic to
 	c.health.clear(partition)
 	_, inZooKeeper := c.oldOffsets[partition]
 	switch to, recopied := moves[partition]; {
-	case recopied && !followsGroup(to, group.Offset, change, live):
+	case !known && to.reused && mayBeLinks(group.Offset, group.Epoch):
+		c.cfg.Log.Warn("a link has copied the topic again from a source that has lost records, so the group's offset may be too high; reading from the start, so records can repeat",
+			"group", c.cfg.Group, "partition", partition.String(), "was", group.Offset)
+		c.jump(partition, group.at(to.at.Offset, none))
+		return kgo.NewOffset().AtStart(), true
+	case known && recopied && !followsGroup(to, group.Offset, change, live):
 		c.resumeInCopy(partition, to, group)
 	case recreated && !migrated && change != otherGroup && (ours || group.Offset == none) && c.cfg.Reset != "none":
 		// Whatever the new topic holds was written after what this member has read.

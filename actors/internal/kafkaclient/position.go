@@ -97,6 +97,7 @@ type progress struct {
 	live      bool  // next comes from this run, not from a checkpoint
 	outdated  bool  // the client fetches at an offset of a removed partition, or of an earlier copy
 	recopied  bool  // the latter; nothing may be committed
+	reused    bool  // see lastRead.Reused
 	// consumed is set once a record was read; since is just after that record's
 	// timestamp unless that lay in the future, and before that the time of the assignment.
 	consumed bool

@@ -66,16 +66,15 @@ func relocate(at Position, partition int32, now topiccopy.Copy, live bool) (relo
 	if shift.Last.End > 0 { // the markers and aborted records after it may have given way to others
 		start.Offset = min(start.Offset, shift.Last.End)
 	}
-	return relocated{at: at.at(start.Offset, none), repeats: start.Repeats || start.SkipTo > 0, check: sameAnchor, anchor: shift.Last}, true
+	return relocated{at: at.at(start.Offset, none), repeats: start.Repeats || start.SkipTo > 0, check: sameAnchor, anchor: shift.Last, reused: shift.Reused}, true
 }
 
 // describeAssigned returns the histories of newly assigned topics. It fails while one is unknown
 // in which reading may begin after some records.
-func (c *Consumer) describeAssigned(ctx context.Context, topics map[string]topicInfo) (map[string]scaling.History, error) {
+func (c *Consumer) describeAssigned(ctx context.Context, assigned map[string]map[int32]kgo.Offset, topics map[string]topicInfo) (map[string]scaling.History, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	// A checkpoint of an earlier release does not say whether it is of a copy.
-	histories, err := scaling.DescribeOrigins(ctx, c.monitor.client, replaceable(topics, c.readsCopy.Load() || len(c.cfg.Checkpoints) > 0 || c.cfg.Reset == "latest"))
+	histories, err := scaling.DescribeOrigins(ctx, c.monitor.client, slices.Collect(maps.Keys(topics)))
 	for _, h := range histories {
 		c.readsCopy.CompareAndSwap(false, h.Copy.Created != 0)
 	}
@@ -84,6 +83,14 @@ func (c *Consumer) describeAssigned(ctx context.Context, topics map[string]topic
 	for partition, p := range c.partitions {
 		if histories[partition.Topic].Unknown && p.next.Offset != none {
 			return nil, scaling.UnknownError(partition.Topic)
+		}
+	}
+	for topic, partitions := range assigned {
+		for _, fetched := range partitions {
+			group := fetched.EpochOffset()
+			if histories[topic].Unknown && mayBeLinks(group.Offset, group.Epoch) {
+				return nil, scaling.UnknownError(topic)
+			}
 		}
 	}
 	for partition, end := range c.subscription.origin {
@@ -110,7 +117,7 @@ func (c *Consumer) awaitCopies(ctx context.Context, assigned map[string]map[int3
 		if c.health.failForGood(wholeCopy, err); !backoff.Sleep(ctx, probeEveryFailing) {
 			return nil, ctx.Err()
 		}
-		if histories, err = c.describeAssigned(ctx, cluster.topics); err != nil {
+		if histories, err = c.describeAssigned(ctx, assigned, cluster.topics); err != nil {
 			return nil, err
 		}
 	}
@@ -130,6 +137,19 @@ func (c *Consumer) relocations(assigned map[string]map[int32]kgo.Offset, cluster
 		}
 		if to, moved := relocate(p.next, partition.Index, histories[partition.Topic].Copy, p.live); moved {
 			moves[partition] = to
+		}
+	}
+	for topic, partitions := range assigned {
+		for index, fetched := range partitions {
+			partition, group := Partition{topic, index}, fetched.EpochOffset()
+			fromLink := mayBeLinks(group.Offset, group.Epoch) || histories[topic].Copy.Mirroring // or it may come later
+			if c.progress(partition).next.Offset != none || !fromLink {
+				continue
+			}
+			to, doubted := c.commits.lastRead(partition).witness(index, histories[topic].Copy)
+			if doubted {
+				moves[partition] = to
+			}
 		}
 	}
 	return moves

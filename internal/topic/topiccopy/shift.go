@@ -15,6 +15,8 @@ type Shift struct {
 	Groups map[int64]int64 `json:"groups,omitempty"`
 	// Last is the source's last record before SourceEnd. The rest holds only in a copy that has it.
 	Last Anchor `json:"last,omitzero"`
+	// Reused says that the rollback has found records lost at the source, which may have reused their offsets. The rest is zero then.
+	Reused bool `json:"reused,omitempty"`
 }
 
 // Unshifted is the Shift of a partition whose records from end on have not gone back.

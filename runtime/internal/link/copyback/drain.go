@@ -302,7 +302,8 @@ func (d *backDrain) anchor(ctx context.Context, byTopic map[string][]topiccopy.S
 			id := partition.ID{Topic: m.Topic, Index: int32(index)}
 			list[index].Last = last[id]
 			if list[index].Equal < promotions[id] || replaced(m.Anchor(id.Index), promoted[id], d.s.Compacted(m)) {
-				list[index] = topiccopy.Shift{}
+				list[index] = topiccopy.Shift{Reused: true}
+				d.s.Note("%s: the source has lost records from before the promotion, and may have reused their offsets; if it was written to since, rewind its groups there, or they can skip those records", id)
 			}
 		}
 		byTopic[m.Topic] = topiccopy.Bounded(list)
