@@ -157,7 +157,7 @@ func (c *committer) finishTable(ctx context.Context, p *pending) error {
 			return err
 		}
 		next := p.step(t, w.writer, w.place)
-		if next == stepDropped {
+		if next == stepFind {
 			t, next, err = c.findRenamed(ctx, p, w)
 			if err != nil {
 				return err
@@ -168,7 +168,7 @@ func (c *committer) finishTable(ctx context.Context, p *pending) error {
 			c.checkpoints.claim(t.Name)
 			return nil
 		case stepDropped:
-			w.report.Warn(fmt.Sprintf("the table was dropped, or renamed and not found, perhaps before it had its last %d records; to have all, %s", p.Records, rereadAdvice))
+			w.report.Warn(fmt.Sprintf("the table was dropped, perhaps before it had its last %d records; to have all, %s", p.Records, rereadAdvice))
 			return nil
 		case stepElsewhere:
 			return fmt.Errorf("%d records wait for the table in an earlier catalog, warehouse or namespace; deploy those settings again, or %s", p.Records, rereadAdvice)
@@ -190,31 +190,22 @@ func (c *committer) finishTable(ctx context.Context, p *pending) error {
 	}
 }
 
-// searchTries bounds the searches for a renamed table that fail, which takes about a minute.
-// They must not hold up the other tables for longer: the catalog may never allow one.
-const searchTries = 10
-
 // findRenamed returns the table of p under its new name, if p is its last commit or its next.
+// A table that is not found may have left the namespace, or be hidden, so p then waits for the operator.
 func (c *committer) findRenamed(ctx context.Context, p *pending, w *tableWriter) (*catalog.Table, step, error) {
 	t, err := c.tables.note(c.tables.Find(ctx, p.UUID))
 	switch {
-	case err != nil && ctx.Err() != nil:
-		return nil, stepDropped, ctx.Err() // the next run searches again
-	case errors.Is(err, catalog.ErrNoTable):
+	case errors.Is(err, catalog.ErrNoRenames):
 		return nil, stepDropped, nil
-	case err != nil:
-		p.failedSearches++
-		if p.failedSearches < searchTries {
-			return nil, stepDropped, fmt.Errorf("find out whether it was renamed: %w", err)
+	case err == nil:
+		next := p.step(t, w.writer, w.place)
+		if next != stepConfirm {
+			return t, next, nil
 		}
-		c.env.Log.Warn("cannot find out whether the table was renamed", "table", p.Table, "err", err)
-		return nil, stepDropped, nil
+		err = fmt.Errorf("it is now %s, and has had other commits", t.Name)
 	}
-	next := p.step(t, w.writer, w.place)
-	if next == stepConfirm {
-		return nil, stepDropped, nil
-	}
-	return t, next, nil
+	return nil, stepFind, fmt.Errorf("%d records wait for it: %w; if it was renamed, give it its name back; if it was dropped, set the property %s = %s on a new table of that name",
+		p.Records, err, replacesProperty, p.UUID)
 }
 
 // confirmOwner fails if another cluster has taken over the tables as they were last loaded, or another node the channel.

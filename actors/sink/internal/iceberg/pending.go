@@ -34,8 +34,6 @@ type pending struct {
 
 	backlog int  // its number; 0 if an earlier run wrote it
 	fresh   bool // its files were written just now
-
-	failedSearches int // see searchTries
 }
 
 func (p *pending) key() string { return pendingPrefix + p.Table }
@@ -73,19 +71,24 @@ const (
 	// stepConfirm says that the channel has committed since. That may have been its next owner, who has
 	// then finished this commit first, so only the owner may go on.
 	stepConfirm
-	// stepDropped says that the table is gone, or is another of the same name.
-	stepDropped
+	// stepFind says that no table has its name, or another has. It may have been renamed.
+	stepFind
 	// stepElsewhere says the same after the settings have changed, so the table may well exist.
 	stepElsewhere
+	// stepDropped says that the table is known to be gone, and its records with it.
+	stepDropped
 )
 
 // step takes nil for a table that does not exist.
 func (p *pending) step(t *catalog.Table, w writer, place string) step {
 	if t == nil || t.UUID != p.UUID {
-		if place != p.Place {
+		switch {
+		case t != nil && t.Properties[replacesProperty] == p.UUID:
+			return stepDropped
+		case place != p.Place:
 			return stepElsewhere
 		}
-		return stepDropped
+		return stepFind
 	}
 	switch last := w.lastCommit(t); {
 	case last.id == p.ID, t.Snapshot(p.ID) != nil:

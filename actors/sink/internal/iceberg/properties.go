@@ -15,6 +15,8 @@ const (
 	ownerProperty   = "sluice.topic" // the topic that has the name
 	formatProperty  = "sluice.format"
 	columnsProperty = "sluice.columns"
+	// replacesProperty is the operator's word that the earlier table of this name, with that UUID, was dropped.
+	replacesProperty = "sluice.replaces"
 )
 
 // format is how records become the rows of a table. It is decided once.

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -164,40 +163,70 @@ func TestARenamedTableGetsTheCommitThatWasUnderWayOnce(t *testing.T) {
 	r.expect("old", "v", "a", "b")
 }
 
-// unlisted is a catalog whose searches fail at first.
-type unlisted struct {
+// hiding is a catalog in which the table t has left the namespace, or is not listed. Another may have its name.
+type hiding struct {
 	catalog.Catalog
-	failures atomic.Int64
+	searchErr error
 }
 
-func (u *unlisted) Find(ctx context.Context, uuid string) (*catalog.Table, error) {
-	if u.failures.Add(-1) >= 0 {
-		return nil, errNoAnswer
+func (h hiding) Find(context.Context, string) (*catalog.Table, error) { return nil, h.searchErr }
+
+// stall starts a sink whose table is not found, and returns why it commits nothing.
+func (r *rig) stall(searchErr error) (_ *node, cause string) {
+	r.t.Helper()
+	r.catalog = hiding{newRig(r.t).catalog, searchErr}
+	n, err := r.tryStart()
+	r.must(err)
+	n.halt()
+	n.background.Wait()
+	r.produce("", `{"v":"b"}`)
+	r.must(n.deliver())
+	for range 20 {
+		_, err = n.prepare()
+		if err == nil {
+			r.t.Fatalf("after a search with %q, the sink has gone on without its last commit", searchErr)
+		}
 	}
-	return u.Catalog.Find(ctx, uuid)
+	return n, r.statusOf("t").Cause
 }
 
-func TestAFailedSearchForARenamedTableIsRepeatedForAWhile(t *testing.T) {
-	for failures, want := range map[int64][]string{searchTries - 1: {"a"}, 2 * searchTries: nil} {
+func TestACommitWaitsForARenamedTableThatIsNotFound(t *testing.T) {
+	for _, searchErr := range []error{catalog.ErrNoTable, errNoAnswer} {
 		r := newRig(t, "t")
 		r.produce("", `{"v":"a"}`)
 		r.leavePending()
-		c := &unlisted{Catalog: renamed{r.catalog}}
-		c.failures.Store(failures)
-		r.catalog = c
-		n, err := r.tryStart()
-		r.must(err)
-		n.halt()
-		n.background.Wait()
-		for range searchTries {
-			err = n.committer.finishOnce(n.ctx)
+		original := r.catalog
+		n, cause := r.stall(searchErr)
+		if !strings.Contains(cause, "give it its name back") {
+			t.Errorf("after a search with %q, the cause is %q", searchErr, cause)
 		}
+		n.Abandon()
+		r.catalog = original
+		r.start().commit()
+		r.expect("t", "v", "a", "b")
+	}
+}
+
+func TestTheOperatorSaysThatAMissingTableWasDropped(t *testing.T) {
+	r := newRig(t, "t")
+	r.produce("", `{"v":"a"}`)
+	r.leavePending()
+	dropped := r.load("t").UUID
+	n, cause := r.stall(catalog.ErrNoTable)
+	if want := "sluice.replaces = " + dropped; !strings.Contains(cause, want) {
+		t.Errorf("the cause is %q, want one with %q", cause, want)
+	}
+	for _, uuid := range []string{"of another table", dropped} {
+		_, err := r.catalog.Commit(t.Context(), r.load("t"), catalog.Change{Properties: map[string]string{"sluice.replaces": uuid}})
 		r.must(err)
-		r.expect("old", "v", want...)
-		if warning := r.statusOf("t").Warning; strings.Contains(warning, "not found") != (want == nil) {
-			t.Errorf("after %d failures, the warning is %q", failures, warning)
+		err = n.committer.finishOnce(n.ctx)
+		if (err == nil) != (uuid == dropped) {
+			t.Fatalf("with the UUID %s, the commit returned %v", uuid, err)
 		}
 	}
+	n.Abandon()
+	r.start().commit()
+	r.expect("t", "v", "b")
 }
 
 func TestACommitWaitsForTheWarehouseThatHasItsFiles(t *testing.T) {

@@ -13,6 +13,8 @@ import (
 var (
 	// ErrNoTable says that a table does not exist.
 	ErrNoTable = errors.New("the table does not exist")
+	// ErrNoRenames is the answer to Find where no table can be renamed.
+	ErrNoRenames = errors.New("tables cannot be renamed here")
 	// ErrConflict says that the table has changed. That may have been by this very commit, if a proxy has repeated it.
 	ErrConflict = errors.New("another writer has changed the table")
 )

@@ -130,7 +130,7 @@ func (d *directory) Load(ctx context.Context, name string) (*Table, error) {
 }
 
 // Find finds nothing: a table in a directory cannot be renamed, since its metadata has absolute locations.
-func (d *directory) Find(context.Context, string) (*Table, error) { return nil, ErrNoTable }
+func (d *directory) Find(context.Context, string) (*Table, error) { return nil, ErrNoRenames }
 
 func (d *directory) current(ctx context.Context, name string) (*version, error) {
 	if !validName(name) {
