@@ -39,6 +39,9 @@ func (in *intake) follow(t *catalog.Table) error {
 	if err != nil {
 		in.table = nil
 	}
+	if errors.Is(err, rows.ErrDropped) {
+		return fmt.Errorf("%w; %s", err, rereadAdvice)
+	}
 	return err
 }
 

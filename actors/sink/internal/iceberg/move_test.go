@@ -2,8 +2,8 @@ package iceberg
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,9 +12,9 @@ import (
 
 	"github.com/apache/iceberg-go"
 
+	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/catalog"
+	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/snapshot"
-	"github.com/sluicehq/sluice/actors/sink/internal/rewrite"
-	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 const unavailable = "__debezium_unavailable_value"
@@ -284,194 +284,165 @@ func TestLateChangesBetweenTheHalvesOfAKeyChangeCount(t *testing.T) {
 	d.has("2 new")
 }
 
-func TestALateChangeThatCannotCorrectItsRowIsReported(t *testing.T) {
-	for _, cause := range []string{"no column", "no file", "forgotten"} {
+func TestALateChangeFindsItsRowWithoutTheCopiesOfItsMoves(t *testing.T) {
+	for _, first := range []string{"in a deleted file", strings.Repeat("beyond the limit", 1<<19)} {
 		d := newDatabase(t)
-		first := "outdated"
-		if cause == "forgotten" {
-			first = strings.Repeat("x", 8<<20)
+		d.commit(d.change("c", 1, first), d.change("c", 5, "of another row"))
+		older, late := d.change("u", 1, "older"), d.change("u", 1, "new")
+		for _, keys := range [][2]int{{1, 2}, {2, 3}, {5, 1}, {1, 4}} {
+			gone, made := d.move(keys[0], keys[1])
+			d.commit(grown(gone), grown(made))
 		}
-		d.commit(d.change("c", 1, first))
-		d.set.rows.AddColumns = cause != "no column"
-		d.restart()
-		late := d.change("u", 1, "new")
-		gone, made := d.move(1, 2)
-		d.commit(grown(gone), made)
-		if cause == "no file" {
+		if len(first) < 1<<20 {
 			d.must(os.Remove(d.movesFiles()[0]))
 		}
-		d.restart()
-		d.commit(late)
-		if warning := d.statusOf("t").Warning; !strings.Contains(warning, "may be outdated") {
-			t.Errorf("%s: the warning is %q", cause, warning)
+		for _, list := range [][]keyChange{late, older} {
+			d.restart()
+			d.commit(list)
+			d.has("3 new", "4 of another row")
 		}
 	}
 }
 
-// model is a table with two long columns, and Debezium's events that its topic has yet to deliver.
-type model struct {
-	*database
-	random *rand.Rand
-	rows   map[int][2]string
-	sent   []keyChange
-	unread [5][]keyChange
-
-	partitions int
-	late       bool // the topic grows, and changes become dead letters
-	letters    []keyChange
-	// keys are the ids in use. Unless reuses, a new one takes the place of one that a row has moved from.
-	keys   [6]int
-	reuses bool
+func TestACopyThatOutgrowsItsLimitIsNotLeftOutdated(t *testing.T) {
+	d := newDatabase(t)
+	d.commit(d.change("c", 1, "outdated"))
+	late := d.change("u", 1, strings.Repeat("x", 8<<20))
+	gone, made := d.move(1, 2)
+	d.commit(grown(gone), made, d.change("d", 2, ""))
+	d.commit(late)
+	d.commit(made) // as after a restart of the connector
+	d.has("2 " + unavailable)
 }
 
-func (m *model) send(list ...keyChange) {
-	for _, e := range list {
-		e.partition = e.id % m.partitions
-		m.sent, m.unread[e.partition] = append(m.sent, e), append(m.unread[e.partition], e)
-	}
-}
-
-// put gives a row new values, and fewer if it has some. It returns the body of the event.
-func (m *model) put(op string, id int, row [2]string) string {
-	sent := [2]string{unavailable, unavailable}
-	for i := range row {
-		if row[i] == "" || m.random.IntN(4) == 0 {
-			row[i] = fmt.Sprint("v", m.lsn, "-", i)
-			sent[i] = row[i]
+// The topic grows, and the connector restarts, while the sink lags in the old partition.
+func TestTheNextRowOfAKeyGivesNoValueToTheRowThatHasLeftIt(t *testing.T) {
+	for _, isDeleted := range []bool{false, true} {
+		d := newDatabase(t)
+		older := d.change("c", 1, "older")
+		d.commit(d.change("u", 1, "one"))
+		update := d.change("u", 1, unavailable)
+		gone, made := d.move(1, 2)
+		next := d.change("c", 1, "of another row")
+		if isDeleted {
+			next = append(next, d.change("d", 1, "")...)
 		}
-	}
-	m.rows[id] = row
-	return changeEvent(op, m.lsn, fmt.Sprintf(`{"id":%d,"long":%q,"longer":%q}`, id, sent[0], sent[1]))
-}
-
-func (m *model) write() {
-	slot := m.random.IntN(len(m.keys))
-	id, to := m.keys[slot], m.keys[m.random.IntN(len(m.keys))]
-	if m.late && m.partitions < len(m.unread) && m.random.IntN(25) == 0 {
-		m.partitions++
-	}
-	row, exists := m.rows[id]
-	_, taken := m.rows[to]
-	switch dice := m.random.IntN(20); {
-	case dice == 0: // the connector restarts
-		repeated := slices.Clone(m.sent[max(0, len(m.sent)-m.random.IntN(25)):])
-		if !m.reuses && len(repeated) > 0 && repeated[0].body == "" { // or it could overtake its deletion
-			repeated = repeated[1:]
-		}
-		m.sent = m.sent[:len(m.sent)-len(repeated)]
-		m.send(repeated...)
-	case exists && dice < 4:
-		delete(m.rows, id)
-		m.send(m.change("d", id, "")...)
-	case exists && !taken:
-		delete(m.rows, id)
-		if !m.reuses {
-			m.keys[slot] = 7 + m.lsn
-		}
-		gone, made := m.move(id, to)
-		made[0].body = m.put("c", to, row)
-		m.send(append(gone, made...)...)
-	default:
-		e := m.change("u", id, "")[0]
-		e.body = m.put("u", id, row)
-		m.send(e)
-	}
-}
-
-// read delivers the next events of a partition. A row among them may become a dead letter.
-func (m *model) read(partition, count int) {
-	for _, e := range m.unread[partition][:count] {
-		if m.late && e.body != "" && !strings.Contains(e.body, `"op":"d"`) && m.random.IntN(10) == 0 {
-			m.letters = append(m.letters, e)
+		d.commit(grown(next))
+		d.commit(grown(update), grown(gone), made, next)
+		d.commit(older)
+		if isDeleted {
+			d.has("2 " + unavailable)
 		} else {
-			m.deliver([]keyChange{e})
-		}
-	}
-	m.unread[partition] = m.unread[partition][count:]
-}
-
-func (m *model) redrive(count int) {
-	m.random.Shuffle(len(m.letters), func(i, j int) { m.letters[i], m.letters[j] = m.letters[j], m.letters[i] })
-	m.origin = rewrite.LettersOrigin + "0"
-	m.deliver(m.letters[:count])
-	m.origin, m.letters = "", m.letters[count:]
-}
-
-// run returns the rows that the table must have, and whether the sink has said that it cannot get a value.
-func (m *model) run() (want []string, warned bool) {
-	commit := func() {
-		m.commit()
-		warning := m.statusOf("t").Warning
-		outdated := strings.Contains(warning, "may be outdated")
-		if outdated && (!m.late || !m.reuses) {
-			m.t.Fatalf("the warning is %q, though every row can be corrected", warning)
-		}
-		warned = warned || outdated || strings.Contains(warning, "no earlier row")
-	}
-	m.commit(m.change("c", 6, "first"), m.change("d", 6, "")) // shows the format
-	for range 25 {
-		for range m.random.IntN(8) {
-			m.write()
-		}
-		for i, list := range m.unread {
-			m.read(i, m.random.IntN(2)*m.random.IntN(len(list)+1))
-		}
-		if m.random.IntN(4) == 0 {
-			m.redrive(m.random.IntN(len(m.letters) + 1))
-		}
-		commit()
-		if m.random.IntN(10) == 0 {
-			m.restart()
-		}
-	}
-	for i, list := range m.unread {
-		m.read(i, len(list))
-	}
-	m.redrive(len(m.letters))
-	commit()
-	for id, row := range m.rows {
-		want = append(want, fmt.Sprint(id, " ", row[0], " ", row[1]))
-	}
-	return want, warned
-}
-
-func TestUnchangedValuesOutliveKeyChangesHoweverTheyAreRead(t *testing.T) {
-	tier.Medium(t)
-	seeds := 3
-	if os.Getenv("SLUICE_FULL") == "1" {
-		seeds = tier.Count(10, 2000)
-	}
-	for _, mode := range []model{{partitions: 3, reuses: true}, {partitions: 2, late: true}, {partitions: 2, late: true, reuses: true}} {
-		for seed := range uint64(seeds) {
-			t.Run(fmt.Sprintf("late %t reuses %t seed %d", mode.late, mode.reuses, seed), func(t *testing.T) {
-				m := mode
-				m.database, m.random = newDatabase(t), rand.New(rand.NewPCG(seed, 0))
-				m.rows, m.keys = map[int][2]string{}, [6]int{0, 1, 2, 3, 4, 5}
-				want, warned := m.run()
-				if m.late && m.reuses && warned { // another row may have replaced one before its move came
-					want = m.withLostValues(want)
-				}
-				m.expect("t", "_key long longer", want...)
-				if state := m.load("t").Properties["sluice.removed.w"]; strings.Contains(state, "waiting") {
-					t.Errorf("rows still wait: %s", state)
-				}
-			})
+			d.has("1 of another row", "2 "+unavailable)
 		}
 	}
 }
 
-// withLostValues puts the placeholder into want where the table has it.
-func (m *model) withLostValues(want []string) []string {
-	slices.Sort(want)
-	got := m.query("t", "_key", "long", "longer")
-	for i := range min(len(got), len(want)) {
-		values := strings.Fields(want[i])
-		for j, value := range strings.Fields(got[i]) {
-			if value == unavailable {
-				values[j] = value
+func TestACreationWithoutItsOldKeyTakesNothingFromAFormerRow(t *testing.T) {
+	d := newDatabase(t)
+	d.commit(d.change("c", 2, "of another row"))
+	deletion := d.change("d", 2, "")
+	d.commit(grown(d.change("c", 2, unavailable)))
+	d.commit(deletion)
+	d.has("2 " + unavailable)
+}
+
+// Oracle gives several changes one SCN.
+func TestALateChangeAtThePlaceOfAMoveLeavesThePlaceholder(t *testing.T) {
+	for value, want := range map[string]string{"one": "one", "before or after": unavailable} {
+		d := newDatabase(t)
+		d.commit(d.change("c", 1, "one"))
+		late := d.change("u", 1, value)
+		d.lsn--
+		late[0].timeMs--
+		gone, made := d.move(1, 2)
+		d.commit(grown(gone), made)
+		d.commit(late)
+		d.has("2 " + want)
+	}
+}
+
+func TestAChangeDuringASnapshotCorrectsItsValue(t *testing.T) {
+	d := newDatabase(t)
+	read := d.change("r", 1, "outdated")
+	read[0].body = strings.Replace(read[0].body, `"ts_ms":1000`, `"ts_ms":1005`, 1)
+	late := d.change("u", 1, "new")
+	d.lsn += 100
+	d.commit(read, grown(d.change("u", 1, unavailable)))
+	d.commit(late)
+	d.has("1 new")
+}
+
+// alter changes the columns as another engine would.
+func (d *database) alter(change func([]iceberg.NestedField) []iceberg.NestedField) {
+	t := d.load("t")
+	_, err := d.catalog.Commit(d.t.Context(), t, catalog.Change{Schema: iceberg.NewSchema(0, change(t.Schema().Fields())...)})
+	d.must(err)
+}
+
+func without(column string) func([]iceberg.NestedField) []iceberg.NestedField {
+	return func(fields []iceberg.NestedField) []iceberg.NestedField {
+		return slices.DeleteFunc(fields, func(f iceberg.NestedField) bool { return f.Name == column })
+	}
+}
+
+func TestUpsertsStopWhenAColumnThatTheyNeedIsDroppedOrReplaced(t *testing.T) {
+	for _, column := range []string{"_filled", "_source_ms", "_key"} {
+		for _, next := range []iceberg.Type{nil, iceberg.StringType{}, iceberg.Int64Type{}} {
+			d := newDatabase(t)
+			d.commit(d.change("c", 1, "outdated"))
+			late := d.change("u", 1, "new")
+			d.commit(grown(d.change("u", 1, unavailable)))
+			d.alter(without(column))
+			if next != nil {
+				d.alter(func(fields []iceberg.NestedField) []iceberg.NestedField {
+					return append(fields, iceberg.NestedField{ID: 100, Name: column, Type: next})
+				})
+			}
+			d.restart()
+			err := d.node.Deliver(d.node.ctx, batchOf([]event{late[0].event}))
+			if cause := d.statusOf("t").Cause; err == nil || !strings.Contains(cause, column) || !strings.Contains(cause, rereadAdvice) {
+				t.Errorf("with %s as %v, Deliver returned %v, and the cause is %q", column, next, err, cause)
 			}
 		}
-		want[i] = strings.Join(values, " ")
 	}
-	return want
+}
+
+func TestACommitStopsIfTheOriginsWereDroppedSinceItsRowsWereMade(t *testing.T) {
+	d := newDatabase(t)
+	d.deliver(d.change("c", 1, "one"))
+	d.alter(without("_filled"))
+	_, err := d.node.prepare()
+	if !errors.Is(err, rows.ErrDropped) {
+		t.Errorf("the commit returned %v, want %v", err, rows.ErrDropped)
+	}
+}
+
+func TestATableThatMayNotGrowNeedsTheColumnForOrigins(t *testing.T) {
+	d := newDatabase(t)
+	d.commit(d.change("c", 1, "one"))
+	fields := without("_filled")(d.load("t").Schema().Fields())
+	r := newRig(t, "t")
+	r.set.rows.AddColumns = false
+	_, err := r.catalog.Create(t.Context(), "t", iceberg.NewSchema(0, fields...), *iceberg.UnpartitionedSpec, nil)
+	r.must(err)
+	r.produce(keyOfID(1), changeEvent("c", 1, `{"id":1,"long":"one"}`))
+	err = r.start().deliver()
+	if err == nil || !strings.Contains(err.Error(), "upserts need the column _filled of type string: add it") {
+		t.Errorf("Deliver returned %v", err)
+	}
+}
+
+func TestAFilledRowLiesInThePartitionOfItsValue(t *testing.T) {
+	r := newRig(t, "t")
+	spec := iceberg.NewPartitionSpec(iceberg.PartitionField{SourceIDs: []int{1}, FieldID: 1000, Name: "start", Transform: iceberg.TruncateTransform{Width: 2}})
+	_, err := r.catalog.Create(t.Context(), "t", iceberg.NewSchema(0, iceberg.NestedField{ID: 1, Name: "long", Type: iceberg.StringType{}}), spec, nil)
+	r.must(err)
+	d := &database{rig: r, node: r.start()}
+	d.commit(d.change("c", 1, "one"), d.change("u", 1, unavailable))
+	data, _, err := new(snapshot.Lister).Live(t.Context(), d.load("t"))
+	d.must(err)
+	if got := data[0].Partition()[1000]; got != "on" {
+		t.Errorf("the row is in partition %v, want on", got)
+	}
 }

@@ -62,7 +62,7 @@ func (w *tableWriter) stage(ctx context.Context, b *backlog, p *part) (*pending,
 		}
 		files, w.staged = append(files, f), append(w.staged, f.FilePath())
 	}
-	if len(w.staged) == 0 && !next.Upsert.Truncates { // a list of deletions or of moves is a change too
+	if len(w.staged) == 0 && !next.Upsert.Truncates && !w.forgetsMoves(t, next) { // a list of deletions or of moves is a change too
 		return nil, nil
 	}
 	next.Staged, err = snapshot.Stage(ctx, t, w.writer.namer(t), next.ID, files)
@@ -70,6 +70,12 @@ func (w *tableWriter) stage(ctx context.Context, b *backlog, p *part) (*pending,
 		w.staged = append(w.staged, manifest.Location(t))
 	}
 	return next, err
+}
+
+// forgetsMoves reports whether a commit of upserts removes a file of t. Its copies may be outdated by now.
+func (w *tableWriter) forgetsMoves(t *catalog.Table, p *pending) bool {
+	removed, _ := w.writer.removed(t) // choose has read it
+	return removed.Moves != p.Upsert.Removed.Moves
 }
 
 // unstage deletes what the last stage has written. Each retry of a failing commit would leave as much again.

@@ -128,6 +128,7 @@ var commonColumns = []recordColumn{
 var upsertChangeColumns = []recordColumn{
 	{name: SourceMsColumn, types: longTypes, append: func(dst []byte, e *event) []byte { return number{e.sourceMs, true}.append(dst) }},
 	{name: SourcePositionColumn, types: longTypes, append: func(dst []byte, e *event) []byte { return number{e.sourcePosition, true}.append(dst) }},
+	{name: FilledColumn, types: stringTypes, append: func(dst []byte, _ *event) []byte { return append(dst, datum.NullBranch) }}, // see Layout.Fill
 }
 
 var appendChangeColumns = []recordColumn{
@@ -142,15 +143,12 @@ var unknownColumn = recordColumn{name: UnknownColumn, types: stringTypes, append
 	return datum.AppendNullable(dst, e.unknown, e.unknown != nil)
 }}
 
-// filledColumn is null until Layout.Fill writes it.
-var filledColumn = recordColumn{name: FilledColumn, types: stringTypes, append: func(dst []byte, _ *event) []byte { return append(dst, datum.NullBranch) }}
-
 // isOnDemand reports whether a table gets the column with the first row that needs it.
-func (c recordColumn) isOnDemand() bool { return c.name == UnknownColumn || c.name == FilledColumn }
+func (c recordColumn) isOnDemand() bool { return c.name == UnknownColumn }
 
 func headerColumnName(header string) string { return "_" + columnname.Of(header) }
 
-// recordColumns returns those that a table of ours has, with those on demand last.
+// recordColumns returns those that a table of ours has, with that on demand last.
 func recordColumns(o Options, f Format, upsert bool) []recordColumn {
 	columns := slices.Clone(commonColumns)
 	if f.Debezium && upsert {
@@ -164,11 +162,7 @@ func recordColumns(o Options, f Format, upsert bool) []recordColumn {
 			return datum.AppendNullable(dst, value, ok)
 		}})
 	}
-	columns = append(columns, unknownColumn)
-	if f.Debezium && upsert {
-		columns = append(columns, filledColumn)
-	}
-	return columns
+	return append(columns, unknownColumn)
 }
 
 func (c recordColumn) fits(f iceberg.NestedField) bool {

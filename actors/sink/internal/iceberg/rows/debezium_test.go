@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
+
 	"github.com/sluicehq/sluice/internal/schema"
 )
 
@@ -163,12 +165,29 @@ func TestPlaceholdersAreFilledFromTheEarlierRow(t *testing.T) {
 			t.Errorf("%s is unchanged: %t, and %s: %t", c.value, old.Unchanged, c.unchanged, row.Unchanged)
 		}
 		fill := func(from Row) ([]byte, bool) {
-			filled := row.Layout.Fill(row.Data, from.Layout, from.Data, func(own, _ Cell) (bool, *Order) { return own.Placeholder, nil })
+			filled := row.Layout.Fill(row.Data, from.Layout, from.Data, func(own, _ Cell) (Choice, Origin) {
+				if own.Placeholder {
+					return Take, nil
+				}
+				return Keep, nil
+			})
 			return filled.Row, filled.Unchanged
 		}
 		filled, left := fill(old)
 		if got, want := show(row.Layout, filled), "v="+c.value+" n=2 _source_ms=5 _source_position=6"; got != want || left {
 			t.Errorf("the filled row is %s (unchanged: %t), want %s", got, left, want)
+		}
+		doubt := func(_, _ Cell) (Choice, Origin) { return Doubt, nil }
+		if same := old.Layout.Fill(old.Data, old.Layout, old.Data, doubt); string(same.Row) != string(old.Data) {
+			t.Errorf("%s, in doubt against itself, has become %s", c.value, show(old.Layout, same.Row))
+		}
+		for _, pair := range [][2]Row{{old, null}, {null, old}} {
+			l := pair[0].Layout
+			doubted := l.Fill(pair[0].Data, pair[1].Layout, pair[1].Data, doubt)
+			s.must(new(parquet.Checker).Check(l.Parquet, doubted.Row))
+			if !doubted.Unchanged || !l.HasPlaceholder(doubted.Row) {
+				t.Errorf("a doubt between %s and null leaves %s, want a placeholder", c.value, show(l, doubted.Row))
+			}
 		}
 		for _, earlier := range []Row{row, null} {
 			if same, left := fill(earlier); string(same) != string(row.Data) || !left {

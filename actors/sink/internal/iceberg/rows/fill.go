@@ -1,7 +1,7 @@
 package rows
 
 import (
-	"encoding/json"
+	"bytes"
 
 	"github.com/sluicehq/sluice/internal/schema/datum"
 )
@@ -9,45 +9,51 @@ import (
 // Cell describes the value of a top-level column in a row.
 type Cell struct {
 	Placeholder bool
-	// Origin is the change that has set it, if that is not the row's own.
-	Origin *Order
+	// Origin is nil if the row's own change has set it.
+	Origin Origin
 }
 
-// Rule says whether a cell takes the value of the other row's, and what its origin is then.
-type Rule func(own, other Cell) (take bool, origin *Order)
+// Choice is what becomes of a cell.
+type Choice uint8
+
+// The choices.
+const (
+	Keep Choice = iota
+	// Take gives it the other row's value.
+	Take
+	// Doubt says that either row may have the current value. Unless those are equal, it gets the placeholder.
+	Doubt
+)
+
+// Rule chooses for a cell, and says what its origin is if it changes.
+type Rule func(own, other Cell) (Choice, Origin)
 
 // Filled is the result of Layout.Fill.
 type Filled struct {
 	Row []byte
 	// Unchanged says that Row has placeholders, and TookPlaceholder that one is from the other row.
 	Unchanged, TookPlaceholder bool
-	// Unfit says that a value stays because its column cannot hold the other row's.
-	Unfit bool
 }
 
 // Fill gives a row those values of another that rule chooses, matched by field id.
-// A placeholder stays if the other has no value there: a long value was not null.
 func (l *Layout) Fill(row []byte, otherLayout *Layout, other []byte, rule Rule) (result Filled) {
 	from := datum.Value{Type: otherLayout.row, Data: other}
-	origins, otherOrigins := l.Origins(row), parseOrigins(fieldByID(from, l.filledID))
+	origins, otherOrigins := l.Origins(row), otherLayout.Origins(other)
 	dst := make([]byte, 0, len(row))
 	for _, f := range l.bodyFields() {
 		own, given := datum.Value{Type: f.Type}, fieldByID(from, f.ID)
 		own.Data, row = datum.Cut(f.Type, row)
 		lacks, givenLacks := isPlaceholder(own), isPlaceholder(given)
-		take, origin := rule(Cell{lacks, origins[f.ID]}, Cell{givenLacks, otherOrigins[f.ID]})
-		out, fits := dst, false
-		if take {
+		choice, origin := rule(Cell{lacks, origins[f.ID]}, Cell{givenLacks, otherOrigins[f.ID]})
+		if choice != Keep {
+			own.Data = chosenValue(choice, own, given)
+			lacks = isPlaceholder(own)
+		}
+		if choice == Take || choice == Doubt && lacks {
 			origins[f.ID] = origin
-			out, fits = appendAs(dst, given, f.Type)
-			result.Unfit = result.Unfit || !fits && !lacks
-			result.TookPlaceholder = result.TookPlaceholder || givenLacks
 		}
-		if fits && (!lacks || !given.IsNull() && !givenLacks) {
-			dst, lacks = out, givenLacks
-		} else {
-			dst = append(dst, own.Data...)
-		}
+		dst = append(dst, own.Data...)
+		result.TookPlaceholder = result.TookPlaceholder || choice == Take && givenLacks
 		result.Unchanged = result.Unchanged || lacks
 	}
 	for _, f := range l.row.Fields[len(l.bodyFields()):] {
@@ -62,39 +68,26 @@ func (l *Layout) Fill(row []byte, otherLayout *Layout, other []byte, rule Rule) 
 	return result
 }
 
+// chosenValue returns the datum of a cell that is not kept. A value that its column cannot hold becomes the placeholder.
+func chosenValue(choice Choice, own, given datum.Value) []byte {
+	if isPlaceholder(own) && (choice == Doubt || given.IsNull() || isPlaceholder(given)) { // a long value was not null
+		return own.Data
+	}
+	value, fits := appendAs(nil, given, own.Type)
+	switch {
+	case fits && (choice == Take || bytes.Equal(value, own.Data)):
+		return value
+	case isPlaceholder(own):
+		return own.Data
+	}
+	value, fits = appendPlaceholder(nil, own.Type)
+	if !fits { // then Debezium sends the column with each change
+		return own.Data
+	}
+	return value
+}
+
 // Convert returns a row of another layout as one of l, and reports whether l holds all its values.
 func (l *Layout) Convert(from *Layout, row []byte) (_ []byte, ok bool) {
 	return appendAs(nil, datum.Value{Type: from.row, Data: row}, l.row)
-}
-
-// HasOrigins reports whether rows keep the origins that Fill gives their cells.
-func (l *Layout) HasOrigins() bool { return l.filledID != 0 }
-
-// Origins returns those of a row's cells, by field id.
-func (l *Layout) Origins(row []byte) map[int]*Order {
-	return parseOrigins(fieldByID(datum.Value{Type: l.row, Data: row}, l.filledID))
-}
-
-// parseOrigins reads a value of FilledColumn. What another engine has made of it counts as none.
-func parseOrigins(v datum.Value) map[int]*Order {
-	origins := map[int]*Order{}
-	var stored map[int][5]int64
-	if v.IsNull() || json.Unmarshal(v.Content(), &stored) != nil {
-		return origins
-	}
-	for id, n := range stored {
-		origins[id] = &Order{int32(n[0]), n[1], n[2], n[3], n[4]}
-	}
-	return origins
-}
-
-func appendOrigins(dst []byte, origins map[int]*Order) []byte {
-	stored := map[int][5]int64{}
-	for id, o := range origins {
-		if o != nil {
-			stored[id] = [5]int64{int64(o.Partition), o.Offset, o.TimestampMs, o.SourceMs, o.SourcePosition}
-		}
-	}
-	text, _ := json.Marshal(stored) // it always encodes
-	return datum.AppendNullable(dst, text, len(stored) > 0)
 }

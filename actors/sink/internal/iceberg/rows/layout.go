@@ -105,15 +105,6 @@ func (m *Maker) follow(version *table.Columns, needsUnknown bool) (err error) {
 	return err
 }
 
-// addFilledColumn gives the table FilledColumn, and row too, in which it comes last.
-func (m *Maker) addFilledColumn(row *Row) (err error) {
-	m.mapping.Columns = maps.Clone(m.mapping.Columns)
-	m.mapping.Columns[FilledColumn] = m.nextID()
-	m.layout, err = m.newLayout(row.Layout.Schema, row.Layout.Spec, row.Layout.version)
-	row.Layout, row.Data = m.layout, filledColumn.append(row.Data, nil)
-	return err
-}
-
 // newLayout extends a schema by the columns of the table, which has this version, and the record columns.
 func (m *Maker) newLayout(base *iceberg.Schema, spec *iceberg.PartitionSpec, version *table.Columns) (_ *Layout, err error) {
 	stored, root := m.mapping, m.set.Root()

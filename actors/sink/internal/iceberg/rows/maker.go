@@ -95,7 +95,7 @@ func (m *Maker) Row(dst []byte, batch []record.View, s *record.Slab, i int) (row
 	if err != nil {
 		return Row{}, err
 	}
-	row.Order = e.order()
+	row.Order, row.Creates = e.order(), e.op == opCreate
 	if m.upsert && row.Op != Truncate {
 		row.Key, row.OtherKey = e.key, m.reader.otherKey(e)
 	}
@@ -244,9 +244,6 @@ func (m *Maker) put(row *Row, dst []byte, following iter.Seq[table.Record]) erro
 	row.Unchanged = m.upsert && m.format.Debezium && l.HasPlaceholder(row.Data)
 	m.partition, err = l.appendPartition(reuse(m.partition), row.Data, e.timestamp)
 	row.Partition = m.partition
-	if err == nil && row.Unchanged && !l.HasOrigins() && !m.ice.Frozen {
-		err = m.addFilledColumn(row)
-	}
 	return err
 }
 

@@ -3,6 +3,7 @@ package rows
 import (
 	"bytes"
 	"encoding/base64"
+	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
 	"slices"
@@ -71,6 +72,61 @@ func isPlaceholderList(v datum.Value) bool {
 	return isItem || count == spelled && count == len(placeholder)
 }
 
+// appendPlaceholder appends a datum for which isPlaceholder holds, and reports whether the column has one.
+func appendPlaceholder(dst []byte, column *datum.Type) (_ []byte, ok bool) {
+	types, nullable := column.Alternatives()
+	if nullable {
+		dst = append(dst, datum.ValueBranch)
+	}
+	switch t := types[0]; t.Kind {
+	case datum.String, datum.Bytes:
+		return datum.AppendBytes(dst, placeholder), t.Precision == 0
+	case datum.Fixed:
+		return append(dst, placeholderUUIDBytes...), t.UUID
+	case datum.Record:
+		return appendPlaceholderRecord(dst, t)
+	case datum.Array, datum.Map:
+		return appendPlaceholderList(dst, t)
+	}
+	return dst, false
+}
+
+// appendPlaceholderRecord leaves the fields null that cannot have it.
+func appendPlaceholderRecord(dst []byte, t *datum.Type) (_ []byte, ok bool) {
+	for _, f := range t.Fields {
+		_, nullable := f.Type.Alternatives()
+		out, fits := appendPlaceholder(dst, f.Type)
+		switch {
+		case fits:
+			dst, ok = out, true
+		case nullable:
+			dst = append(dst, datum.NullBranch)
+		default:
+			return dst, false
+		}
+	}
+	return dst, ok
+}
+
+func appendPlaceholderList(dst []byte, t *datum.Type) (_ []byte, ok bool) {
+	start := len(dst)
+	types, nullable := t.Items.Alternatives()
+	if t.Kind == datum.Array && (types[0].Kind == datum.Int || types[0].Kind == datum.Long) {
+		for _, char := range placeholder {
+			if nullable {
+				dst = append(dst, datum.ValueBranch)
+			}
+			dst = binary.AppendVarint(dst, int64(char))
+		}
+		return datum.EndItems(dst, start, len(placeholder)), true
+	}
+	if t.Kind == datum.Map {
+		dst = datum.AppendBytes(dst, placeholder)
+	}
+	dst, ok = appendPlaceholder(dst, t.Items)
+	return datum.EndItems(dst, start, 1), ok
+}
+
 // bodyFields are those of a row that the body fills.
 func (l *Layout) bodyFields() []datum.Field { return l.row.Fields[:len(l.row.Fields)-len(l.columns)] }
 
@@ -92,7 +148,7 @@ func (l *Layout) Columns() []byte {
 	return text
 }
 
-// ParseColumns undoes Layout.Columns. The result serves only for Columns, and as the source of Fill and Convert.
+// ParseColumns undoes Layout.Columns. The result serves only for Columns, Origins, Fill and Convert.
 func ParseColumns(text []byte) (*Layout, error) {
 	schema := new(iceberg.Schema)
 	err := json.Unmarshal(text, schema)
@@ -102,7 +158,16 @@ func ParseColumns(text []byte) (*Layout, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Layout{written: schema.Fields(), row: rowType(schema.Fields())}, nil
+	l := &Layout{written: schema.Fields(), row: rowType(schema.Fields())}
+	for _, f := range l.written {
+		if f.Name == KeyColumn || l.columns != nil { // the first after the body
+			l.columns = append(l.columns, placedColumn{field: f})
+		}
+		if f.Name == FilledColumn {
+			l.filledID = f.ID
+		}
+	}
+	return l, nil
 }
 
 // fieldByID returns a field of a record, or null.

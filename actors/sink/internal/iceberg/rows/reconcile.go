@@ -1,6 +1,7 @@
 package rows
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -90,6 +91,12 @@ func (m *Maker) findRecordColumns(found *mapping, fields []iceberg.NestedField, 
 	for _, f := range fields {
 		byID[f.ID] = f
 	}
+	for _, c := range m.columns {
+		id := found.Columns[c.name]
+		if m.needs(c) && id != 0 && byID[id].Type == nil && !found.Unnumbered {
+			return nil, errDropped(c.name)
+		}
+	}
 	maps.DeleteFunc(found.Columns, func(_ string, id int) bool { return byID[id].Type == nil || found.Unnumbered })
 	for _, c := range m.columns {
 		f, known := byID[found.Columns[c.name]]
@@ -111,6 +118,22 @@ func (m *Maker) findRecordColumns(found *mapping, fields []iceberg.NestedField, 
 	}
 	ids := slices.Collect(maps.Values(found.Columns))
 	return slices.DeleteFunc(fields, func(f iceberg.NestedField) bool { return slices.Contains(ids, f.ID) }), nil
+}
+
+// ErrDropped says that a column is gone whose values upserts need. A new one would pass for rows without such values.
+var ErrDropped = errors.New("another program has dropped it")
+
+func errDropped(column string) error {
+	return fmt.Errorf("upserts need the column %s, and %w", column, ErrDropped)
+}
+
+// CheckOrigins fails if schema has lost the column in which rows of l keep their origins.
+func (l *Layout) CheckOrigins(schema *iceberg.Schema) error {
+	_, found := schema.FindFieldByID(l.filledID)
+	if l.filledID != 0 && !found {
+		return errDropped(FilledColumn)
+	}
+	return nil
 }
 
 // isFilled reports whether a field of the body goes into a top-level column.

@@ -53,6 +53,8 @@ type Row struct {
 	Order Order
 	// Unchanged says that the row has Debezium's placeholder for a long value; see Layout.Fill.
 	Unchanged bool
+	// Creates says that Debezium calls the row new, so no earlier row of its key has its values.
+	Creates bool
 	// OtherKey is for the two events of an update that changes the key: the text of the new key in
 	// the deletion, and of the old one in the creation. Else it is nil. It stays valid.
 	OtherKey []byte

@@ -1,6 +1,8 @@
 package upsert
 
 import (
+	"cmp"
+
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/spool"
 )
@@ -29,7 +31,7 @@ type Changes struct {
 	list       []change
 	targets    map[Target]*Target
 	truncation *rows.Order  // the latest
-	untracked  *rows.Order  // see Removed.Untracked
+	lastMove   *rows.Order  // see Removed.LastMove
 	layout     *rows.Layout // the latest, which has the columns of all rows; not nil if a change has a move
 
 	// The following are empty until View.Prepare.
@@ -38,8 +40,6 @@ type Changes struct {
 	waiting  map[Key]move // the rows whose placeholders wait for the deletion of a move
 	// late has the rows, as they came, that may have come after a later change of their key.
 	late []change
-	// outdated says that a row may have an outdated value, which nothing will correct.
-	outdated bool
 }
 
 // NewChanges keeps its rows in log.
@@ -56,10 +56,12 @@ func (c *Changes) Add(row *rows.Row, redriven bool) {
 	next := change{key: KeyOf(row.Key), order: row.Order, redriven: redriven, unchanged: row.Unchanged}
 	next.move = moveOf(row, next.key)
 	data := row.Data
-	if row.Unchanged && !row.Layout.HasOrigins() {
-		c.untracked = later(c.untracked, new(row.Order))
-	} else if row.Unchanged && next.move != nil { // no former row of the key may fill it
-		data = row.Layout.Fill(data, row.Layout, data, throughMove(row.Order, next.move.place())).Row
+	if row.Unchanged && row.Creates { // no former row of the key may fill it
+		first := rows.Step{Order: row.Order}
+		if next.move != nil {
+			first, c.lastMove = next.move.step(), highest(c.lastMove, new(row.Order))
+		}
+		data = row.Layout.Fill(data, row.Layout, data, after(first)).Row
 	}
 	if row.Layout != nil {
 		c.layout = row.Layout
@@ -86,36 +88,58 @@ func later(a, b *rows.Order) *rows.Order {
 	return a
 }
 
+// highest returns the higher time and the higher position of two places, each of which may be nil.
+func highest(a, b *rows.Order) *rows.Order {
+	a, b = cmp.Or(a, b), cmp.Or(b, a)
+	if a == nil {
+		return nil
+	}
+	return &rows.Order{SourceMs: max(a.SourceMs, b.SourceMs), SourcePosition: max(a.SourcePosition, b.SourcePosition)}
+}
+
+// latest is the last change of a key that counts.
+type latest struct {
+	order          rows.Order
+	found, deletes bool
+}
+
 // choose drops all changes but the latest of each key, and that too if the table knows a later one.
-// known is asked in the order of the keys, so that it reads each part of the index once.
-func (c *Changes) choose(truncation *rows.Order, known func(Key) (_ rows.Order, found bool, _ error)) error {
-	var previous *change // the last that was not dropped
+// inTable is asked in the order of the keys, so that it reads each part of the index once.
+func (c *Changes) choose(truncation *rows.Order, inTable func(Key) (latest, error)) error {
+	var previous *change // the last of this key that was not dropped
 	for _, i := range orderOfKeys(len(c.list), func(i int32) Key { return c.list[i].key }) {
 		next := &c.list[i]
+		if previous != nil && previous.key != next.key {
+			previous = nil
+		}
+		var known latest
+		var err error
 		switch {
 		case precedes(next.order, truncation):
 			next.dropped = true
-			c.noteMove(next, nil, false)
-		case previous == nil || previous.key != next.key:
-			order, found, err := known(next.key)
-			if err != nil {
-				return err
-			}
-			if found {
-				c.weigh(next, order)
-			}
-			c.noteMove(next, nil, !found || compare(order, next.order) < 0)
+		case previous == nil:
+			known, err = inTable(next.key)
 		default:
-			c.weigh(next, previous.order)
-			previous.dropped = !next.dropped
-			c.noteMove(next, previous, compare(previous.order, next.order) < 0)
-			if err := c.inherit(next, previous); err != nil {
-				return err
-			}
+			known = latest{previous.order, true, previous.target == nil}
 		}
-		if !next.dropped {
-			previous = next
+		if err != nil {
+			return err
 		}
+		if known.found {
+			c.weigh(next, known.order)
+		}
+		c.noteMove(next, previous, known)
+		if next.dropped {
+			continue
+		}
+		err = c.inherit(next, previous, known)
+		if err != nil {
+			return err
+		}
+		if previous != nil {
+			previous.dropped = true
+		}
+		previous = next
 	}
 	return nil
 }
@@ -132,12 +156,17 @@ func (c *Changes) weigh(ch *change, known rows.Order) {
 	}
 }
 
-// inherit lets a change take its unchanged values from the one that it replaces.
-func (c *Changes) inherit(ch, replaced *change) error {
-	if ch.dropped || !ch.unchanged || replaced.target == nil || ch.move != nil {
-		return nil
+// inherit lets a change take what it lacks from the one that it replaces, which is nil if that is in the table.
+func (c *Changes) inherit(ch, replaced *change, known latest) (err error) {
+	switch {
+	case known.deletes && ch.target == nil && ch.order.SourceMs == 0 && ch.order.Partition == known.order.Partition: // its tombstone
+		ch.order.SourceMs, ch.order.SourcePosition = known.order.SourceMs, known.order.SourcePosition
+	case !ch.unchanged || ch.move != nil:
+	case known.deletes:
+		_, _, err = c.fillFrom(ch, ch, after(rows.Step{Order: known.order}))
+	case replaced != nil:
+		ch.move = replaced.move
+		_, _, err = c.fillFrom(ch, replaced, fromEarlierRow(replaced.order))
 	}
-	ch.move = replaced.move
-	_, _, err := c.fillFrom(ch, replaced, fromEarlierRow(replaced.order))
 	return err
 }

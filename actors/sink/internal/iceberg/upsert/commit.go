@@ -24,14 +24,19 @@ type Prepared struct {
 
 // What the operator is told of rows with placeholders.
 const (
-	lastingPlaceholders = "rows have Debezium's placeholder for an unchanged value, since the table had no earlier row; " + placeholderAdvice
+	lastingPlaceholders = "rows have Debezium's placeholder for an unchanged value, since the table had no earlier row that surely has it; " + placeholderAdvice
 	waitingPlaceholders = "rows whose key has changed have Debezium's placeholder for an unchanged value until the deletion of the old key is read; if this lasts while the sink has no lag, " + placeholderAdvice
-	outdatedValues      = "a change has come after a later one of its key, so a long value that the later one left unchanged may be outdated; " + placeholderAdvice
 	placeholderAdvice   = "snapshot the source table again, and give it REPLICA IDENTITY FULL"
 )
 
 // Prepare chooses the changes that count, and returns their rows. removed is the table's.
 func (v *View) Prepare(ctx context.Context, t *catalog.Table, removed Removed, to datafile.Target, c *Changes) (Prepared, map[*Target][]spool.Extent, error) {
+	if c.layout != nil { // a compaction may have rewritten the rows since the column was dropped
+		err := c.layout.CheckOrigins(t.Schema())
+		if err != nil {
+			return Prepared{}, nil, err
+		}
+	}
 	if err := v.follow(ctx, t, removed); err != nil {
 		return Prepared{}, nil, err
 	}
@@ -42,16 +47,15 @@ func (v *View) Prepare(ctx context.Context, t *catalog.Table, removed Removed, t
 	reader := v.index.db.Read()
 	defer reader.Close()
 	removed.Truncation = later(removed.Truncation, c.truncation)
-	c.untracked = later(removed.Untracked, c.untracked)
-	err = c.choose(removed.Truncation, func(key Key) (rows.Order, bool, error) {
+	err = c.choose(removed.Truncation, func(key Key) (latest, error) {
 		e, found, err := v.latest(reader, key)
-		return e.order, found, cmp.Or(err, ctx.Err())
+		return latest{e.order, found, found && e.file == 0}, cmp.Or(err, ctx.Err())
 	})
 	if err == nil && !hasMoves && removed.Moves.Name != "" { // a late change may precede one
 		hasMoves, err = v.loadMoves(ctx, t, removed.Moves, c)
 	}
 	if err == nil {
-		err = v.fillUnchanged(ctx, reader, t, c, removed.Truncation)
+		err = v.fillUnchanged(ctx, reader, t, c, removed)
 	}
 	if err != nil {
 		return Prepared{}, nil, err
@@ -72,9 +76,6 @@ func (v *View) Prepare(ctx context.Context, t *catalog.Table, removed Removed, t
 			}
 		}
 	}
-	if c.outdated {
-		v.report.Warn(outdatedValues)
-	}
 	if placeholders > 0 {
 		v.report.Warn(lastingPlaceholders)
 	}
@@ -84,7 +85,7 @@ func (v *View) Prepare(ctx context.Context, t *catalog.Table, removed Removed, t
 	if err != nil {
 		return Prepared{}, nil, err
 	}
-	removed.Untracked = c.untracked
+	removed.LastMove = highest(removed.LastMove, c.lastMove)
 	v.report.WarnWhile(removed.Moves.Waiting > 0, waitingPlaceholders)
 	if len(deletions) > 0 {
 		removed, err = removed.with(ctx, t, to.Namer, deletions)

@@ -56,7 +56,7 @@ type space struct {
 
 // entry is the latest that is known of a key: its row, or only its order if that is a deletion.
 type entry struct {
-	file     uint32 // see View.byNumber
+	file     uint32 // see View.byNumber; 0 for a deletion
 	position int64
 	order    rows.Order
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/catalog"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/datafile"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
+	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 
@@ -22,27 +23,67 @@ var keyColumns = []iceberg.NestedField{
 	{Name: rows.SourcePositionColumn, Type: iceberg.PrimitiveTypes.Int64},
 }
 
-// scanKeys visits the wanted rows of a data file that have a key, and counts those that have none.
-func scanKeys(ctx context.Context, t *catalog.Table, f iceberg.DataFile, wanted func(int64) bool, visit func(Key, int64, rows.Order) error) (keyless int64, _ error) {
-	fields := make([]iceberg.NestedField, len(keyColumns))
-	for i, column := range keyColumns {
+// originColumns are those by which a late change finds the rows that have left its key.
+var originColumns = []iceberg.NestedField{keyColumns[0], {Name: rows.FilledColumn, Type: iceberg.PrimitiveTypes.String}}
+
+// projection returns the schema with which to read record columns from the files of t.
+func projection(t *catalog.Table, columns []iceberg.NestedField) (*parquet.Schema, error) {
+	fields := make([]iceberg.NestedField, len(columns))
+	for i, column := range columns {
 		column.ID = t.LastColumnID + 1 + i // which no file of t has, so it is null
 		if own, ok := t.Schema().FindFieldByName(column.Name); ok {
 			column.ID = own.ID
 		}
 		fields[i] = column
 	}
-	schema, err := datafile.SchemaOf(iceberg.NewSchema(0, fields...))
+	return datafile.SchemaOf(iceberg.NewSchema(0, fields...))
+}
+
+// scanOrigins visits the live rows of t that have origins.
+func (v *View) scanOrigins(ctx context.Context, t *catalog.Table, visit func(Key, map[int]rows.Origin)) error {
+	schema, err := projection(t, originColumns)
+	if err != nil {
+		return err
+	}
+	for location, f := range v.byLocation {
+		isLive := func(position int64) bool { return !v.deleted.Has(location, position) }
+		err := datafile.Read(ctx, t.Files, f.DataFile, schema, isLive, func(_ int64, row []byte) error {
+			key, rest := cutText(row)
+			text, _ := cutText(rest)
+			if key != nil && text != nil {
+				visit(KeyOf(key), rows.ParseOrigins(text))
+			}
+			return nil
+		})
+		if err != nil {
+			return fmt.Errorf("find the rows that a late change corrects: %w", err)
+		}
+	}
+	return nil
+}
+
+// cutText reads a nullable string, and returns nil for null.
+func cutText(row []byte) (text, rest []byte) {
+	if row[0] == datum.NullBranch {
+		return nil, row[1:]
+	}
+	length, rest := datum.CutLong(row[1:])
+	return rest[:length], rest[length:]
+}
+
+// scanKeys visits the wanted rows of a data file that have a key, and counts those that have none.
+func scanKeys(ctx context.Context, t *catalog.Table, f iceberg.DataFile, wanted func(int64) bool, visit func(Key, int64, rows.Order) error) (keyless int64, _ error) {
+	schema, err := projection(t, keyColumns)
 	if err != nil {
 		return 0, err
 	}
 	err = datafile.Read(ctx, t.Files, f, schema, wanted, func(position int64, row []byte) error {
-		if row[0] == datum.NullBranch {
+		key, rest := cutText(row)
+		if key == nil {
 			keyless++
 			return nil
 		}
-		length, rest := datum.CutLong(row[1:])
-		return visit(KeyOf(rest[:length]), position, orderOf(rest[length:]))
+		return visit(KeyOf(key), position, orderOf(rest))
 	})
 	if err != nil {
 		return 0, fmt.Errorf("read the keys of %s: %w", f.FilePath(), err)

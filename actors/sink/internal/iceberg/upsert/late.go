@@ -8,148 +8,179 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
 )
 
-// correction has values for a later row of its key: those of a late change, or of a corrected row that has moved there.
-type correction struct {
-	change
-	moved bool // its order is the place of that move
-}
+// corrections are the late changes of a commit, by their keys.
+type corrections map[Key][]*change
 
-// correct gives the values of the late changes to the rows that have left those unchanged.
-// It follows fillUnchanged, and adds a change for each row of the table that it corrects.
-func (f *filler) correct(ctx context.Context, t *catalog.Table, truncation *rows.Order) error {
+// correct gives the values of the late changes to the rows that have left those unchanged: the copies
+// of moves, the rows of this commit, and those of the table. It adds a change for each of the last.
+func (f *filler) correct(ctx context.Context, t *catalog.Table, removed Removed) error {
 	if len(f.late) == 0 {
 		return nil
 	}
-	departures := f.departures()
-	byKey := map[Key][]correction{}
-	hadPlaceholders := f.layout.HasOrigins() || f.untracked != nil
-	for _, late := range f.late {
-		f.outdated = f.outdated || late.dropped && precedes(late.order, f.untracked)
-		err := f.followMove(&late)
+	by := corrections{}
+	for i := range f.late {
+		late := &f.late[i]
+		err := f.followMove(late)
 		if err != nil {
 			return err
 		}
-		last, err := f.passMoves(correction{change: late}, departures)
+		by[late.key] = append(by[late.key], late)
+	}
+	for m, h := range f.moves {
+		err := f.correctCopy(m, h, by)
 		if err != nil {
 			return err
 		}
-		if last != nil && hadPlaceholders && (last.moved || late.dropped) {
-			byKey[last.key] = append(byKey[last.key], *last)
-		}
+	}
+	keys, err := f.keysToCorrect(ctx, t, removed.LastMove)
+	if err != nil {
+		return err
 	}
 	for i := range f.list {
 		ch := &f.list[i]
 		if ch.dropped {
 			continue
 		}
-		_, err := f.correctRow(ch, byKey[ch.key])
+		delete(keys, ch.key)
+		_, err := f.correctRow(ch, by)
 		if err != nil {
 			return err
 		}
-		delete(byKey, ch.key)
 	}
-	return f.correctTable(ctx, t, byKey, truncation)
+	return f.correctTable(ctx, t, keys, by, removed.Truncation)
 }
 
-// departures returns the moves whose deletion has come, by their old key and the earliest first.
-func (c *Changes) departures() map[Key][]move {
-	byKey := map[Key][]move{}
-	for m, h := range c.moves {
-		if h.Deleted {
-			byKey[m.From] = append(byKey[m.From], m)
+// correctCopy corrects the row that a move has removed. If its deletion came before any row, a late change is that row.
+func (c *Changes) correctCopy(m move, h *halves, by corrections) error {
+	asOwn := func(late *change) rows.Choice { return passes(late.order, m.step().Order) }
+	for _, late := range by[m.From] {
+		if h.old != nil || !h.InOrder || h.Complete {
+			break
+		}
+		switch asOwn(late) {
+		case rows.Take:
+			h.old = new(*late)
+		case rows.Doubt:
+			h.InOrder = false
 		}
 	}
-	for _, moves := range byKey {
-		slices.SortFunc(moves, func(a, b move) int { return comparePlaces(a.place(), b.place()) })
+	if h.old == nil {
+		return nil
 	}
-	return byKey
+	h.old.key = m.From
+	_, err := c.applyAll(h.old, by, asOwn)
+	return err
 }
 
-// passMoves corrects the copies of a row that its later moves have kept.
-// It returns the correction for the row's last key, or nil if there is nothing left to correct.
-func (c *Changes) passMoves(next correction, departures map[Key][]move) (*correction, error) {
-	for {
-		at := slices.IndexFunc(departures[next.key], func(m move) bool { return comparePlaces(m.place(), next.order) >= 0 })
-		if at < 0 {
-			return &next, nil
-		}
-		m := departures[next.key][at]
-		h := c.moves[m]
-		if h.Complete || h.old == nil && !h.InOrder { // nothing needs the row, or it is lost and the placeholders say so
-			return nil, nil
-		}
-		if comparePlaces(m.place(), next.order) == 0 { // nothing says which came first
-			c.outdated = true
-			return nil, nil
-		}
-		changed, err := c.correctCopy(h, next)
-		if err != nil || !changed {
-			return nil, err
-		}
-		next = correction{*h.old, true}
-		next.key, next.order = m.To, m.place()
-	}
-}
-
-// correctCopy corrects the row that a move has removed. If the deletion found none, by is that row.
-func (c *Changes) correctCopy(h *halves, by correction) (changed bool, _ error) {
-	old := by.change
-	if h.old != nil {
-		old = *h.old
-	}
-	row, err := c.log.Read(old.row)
-	if err != nil {
-		return false, err
-	}
-	row, fits := c.layout.Convert(old.target.Layout, row) // which has the columns of by, and can keep origins
-	if !fits {
-		c.outdated = true
+// correctRow leaves out the changes of its key that are later than ch: a connector has yet to repeat them.
+func (c *Changes) correctRow(ch *change, by corrections) (changed bool, _ error) {
+	if ch.target == nil {
 		return false, nil
 	}
-	old.row, old.target = c.log.Append(row), c.targetOf(c.layout, nil)
-	if h.old == nil && by.moved { // its origins are from the key before
-		_, _, err = c.fillFrom(&old, &old, func(_, _ rows.Cell) (bool, *rows.Order) { return true, &by.order })
-	} else {
-		changed, err = c.apply(&old, by)
-	}
-	if !c.layout.HasOrigins() { // then one order stands for all values, which is exact only without placeholders
-		old.order, c.outdated = *later(&old.order, &by.order), c.outdated || c.untracked != nil
-	}
-	changed, h.old = changed || h.old == nil, &old
-	return changed, err
-}
-
-func (c *Changes) apply(ch *change, by correction) (changed bool, _ error) {
-	rule := fromLateChange(ch.order, by.order)
-	if by.moved {
-		rule = throughMove(ch.order, by.order)
-	}
-	filled, changed, err := c.fillFrom(ch, &by.change, rule)
-	if filled.TookPlaceholder && ch.move != by.move {
-		ch.move, changed = by.move, true
-	}
-	return changed, err
-}
-
-// correctRow leaves out the corrections that are later than ch: its key has yet to get their row.
-func (c *Changes) correctRow(ch *change, corrections []correction) (changed bool, _ error) {
-	for _, by := range corrections {
-		if ch.target == nil || compare(by.order, ch.order) > 0 {
-			continue
+	return c.applyAll(ch, by, func(late *change) rows.Choice {
+		if !late.dropped || compare(late.order, ch.order) > 0 {
+			return rows.Keep
 		}
-		applied, err := c.apply(ch, by)
+		return rows.Take
+	})
+}
+
+// applyAll applies the late changes of each key that the values of ch have had. asOwn is for those of its own key.
+func (c *Changes) applyAll(ch *change, by corrections, asOwn func(late *change) rows.Choice) (changed bool, _ error) {
+	for range c.late { // each can bring values of further keys
+		row, err := c.log.Read(ch.row)
 		if err != nil {
 			return false, err
 		}
-		changed = changed || applied
+		again := false
+		for _, key := range append(formerKeys(ch.target.Layout.Origins(row)), ch.key) {
+			for _, late := range by[key] {
+				most := rows.Keep
+				if key == ch.key {
+					most = asOwn(late)
+				}
+				applied, err := c.apply(ch, late, most)
+				if err != nil {
+					return false, err
+				}
+				again = again || applied
+			}
+		}
+		if !again {
+			break
+		}
+		changed = true
 	}
 	return changed, nil
 }
 
-// correctTable is for the keys of which this commit has no row and no deletion.
-func (f *filler) correctTable(ctx context.Context, t *catalog.Table, byKey map[Key][]correction, truncation *rows.Order) error {
-	var all, corrected []*change
-	for key := range byKey {
+func (c *Changes) apply(ch, late *change, asOwn rows.Choice) (changed bool, _ error) {
+	err := c.widen(ch)
+	if err != nil {
+		return false, err
+	}
+	filled, changed, err := c.fillFrom(ch, late, fromLateChange(ch.order, asOwn, late.key, late.order))
+	if filled.TookPlaceholder {
+		ch.move = late.move
+	}
+	return changed, err
+}
+
+// widen gives a row the latest layout, which has the columns of all late changes, if that holds it.
+func (c *Changes) widen(ch *change) error {
+	if ch.target.Layout == c.layout {
+		return nil
+	}
+	row, err := c.log.Read(ch.row)
+	if err != nil {
+		return err
+	}
+	row, fits := c.layout.Convert(ch.target.Layout, row)
+	if !fits {
+		return nil
+	}
+	return c.setRow(ch, c.layout, row)
+}
+
+// formerKeys returns the keys that the values of a row have left.
+func formerKeys(origins map[int]rows.Origin) (keys []Key) {
+	for _, origin := range origins {
+		for _, s := range origin {
+			if s.IsMove() {
+				keys = append(keys, s.From)
+			}
+		}
+	}
+	slices.SortFunc(keys, compareKeys)
+	return slices.Compact(keys)
+}
+
+// keysToCorrect returns those whose rows in the table the late changes may concern.
+// Only a change that may precede a move makes it read the origins of the whole table.
+func (f *filler) keysToCorrect(ctx context.Context, t *catalog.Table, lastMove *rows.Order) (map[Key]bool, error) {
+	keys, moved := map[Key]bool{}, map[Key]bool{}
+	for _, late := range f.late {
+		if late.dropped {
+			keys[late.key] = true
+		}
+		if lastMove != nil && passes(late.order, *lastMove) != rows.Keep {
+			moved[late.key] = true
+		}
+	}
+	if len(moved) == 0 {
+		return keys, nil
+	}
+	return keys, f.view.scanOrigins(ctx, t, func(key Key, origins map[int]rows.Origin) {
+		if slices.ContainsFunc(formerKeys(origins), func(former Key) bool { return moved[former] }) {
+			keys[key] = true
+		}
+	})
+}
+
+// correctTable is for keys of which this commit has no row and no deletion.
+func (f *filler) correctTable(ctx context.Context, t *catalog.Table, keys map[Key]bool, by corrections, truncation *rows.Order) error {
+	var all []*change
+	for key := range keys {
 		ch := &change{key: key}
 		_, err := f.want(ch, func(o rows.Order) bool { return !precedes(o, truncation) })
 		if err != nil {
@@ -162,14 +193,14 @@ func (f *filler) correctTable(ctx context.Context, t *catalog.Table, byKey map[K
 		return err
 	}
 	for _, ch := range all {
-		changed, err := f.correctRow(ch, byKey[ch.key])
+		changed, err := f.correctRow(ch, by)
 		if err != nil {
 			return err
 		}
 		if changed {
-			corrected = append(corrected, ch)
+			f.list = append(f.list, *ch)
 			delete(f.waiting, ch.key)
 		}
 	}
-	return f.addRepaired(corrected)
+	return nil
 }

@@ -57,7 +57,7 @@ func (c *Changes) halvesOf(m move) *halves {
 
 // noteMove takes a change that has inherited nothing yet, and the one before it in this commit, or nil.
 // The first deletion counts, since a connector that restarts repeats its events.
-func (c *Changes) noteMove(ch, before *change, inOrder bool) {
+func (c *Changes) noteMove(ch, before *change, known latest) {
 	if ch.move == nil {
 		return
 	}
@@ -66,7 +66,8 @@ func (c *Changes) noteMove(ch, before *change, inOrder bool) {
 	case ch.target != nil:
 		h.Created, h.Complete = true, !ch.unchanged
 	case !h.Deleted:
-		h.Deleted, h.InOrder = true, inOrder && !ch.dropped
+		isNext := !known.found || known.order.SourceMs != 0 && comparePlaces(known.order, ch.order) < 0
+		h.Deleted, h.InOrder = true, isNext && !ch.dropped
 		c.removals = append(c.removals, *ch.move)
 		if before == nil {
 			before = &change{key: ch.key, unchanged: true}
@@ -85,8 +86,13 @@ func (c *Changes) followMove(ch *change) error {
 	if !ch.unchanged || ch.move == nil || !c.halvesOf(*ch.move).Deleted {
 		return nil
 	}
-	old := c.moves[*ch.move].old
+	m, h := ch.move, c.moves[*ch.move]
 	ch.move = nil // first, since moves at one place in the log can form a ring
+	old := h.old
+	if old == nil && h.InOrder {
+		_, _, err := c.fillFrom(ch, ch, withoutOldRow(m))
+		return err
+	}
 	if old == nil {
 		return nil
 	}
@@ -97,6 +103,6 @@ func (c *Changes) followMove(ch *change) error {
 	if old.unchanged {
 		ch.move = old.move
 	}
-	_, _, err = c.fillFrom(ch, old, fromOldKey)
+	_, _, err = c.fillFrom(ch, old, fromOldKey(m, old.order))
 	return err
 }

@@ -12,7 +12,6 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"time"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/catalog"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/datafile"
@@ -71,8 +70,6 @@ func (v *View) loadMoves(ctx context.Context, t *catalog.Table, file movesFile, 
 	case errors.Is(err, fs.ErrNotExist): // see View.followRemoved
 		clear(c.moves)
 		clear(c.waiting)
-		now := time.Now().UnixMilli()
-		c.untracked = later(c.untracked, &rows.Order{TimestampMs: now, SourceMs: now})
 		if file.Waiting > 0 {
 			v.report.Warn(lastingPlaceholders)
 		}
@@ -147,14 +144,6 @@ func (v *View) saveMoves(ctx context.Context, to datafile.Target, c *Changes) (f
 	}
 	if err != nil {
 		return file, fmt.Errorf("write the changes of keys: %w", err)
-	}
-	for _, m := range kept {
-		delete(c.moves, m)
-	}
-	for m, forgotten := range c.moves {
-		if !forgotten.Complete {
-			c.untracked = later(c.untracked, new(m.place()))
-		}
 	}
 	if file.Waiting < len(c.waiting) {
 		v.report.Warn(lastingPlaceholders)

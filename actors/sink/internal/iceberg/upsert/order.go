@@ -64,11 +64,18 @@ func replaces(change, known rows.Order, redriven bool) bool {
 	return compare(change, known) >= 0
 }
 
-// compare orders changes by the database's log, if both name their place in it, and else by their timestamps.
+// comparePlaces orders changes by the database's log. It returns 0 if time and position disagree:
+// a snapshot's row has the time at which it was read, and positions begin again in a new log.
+func comparePlaces(a, b rows.Order) int {
+	byTime, byPosition := cmp.Compare(a.SourceMs, b.SourceMs), cmp.Compare(a.SourcePosition, b.SourcePosition)
+	return cmp.Compare(byTime+byPosition, 0)
+}
+
+// compare orders changes by the database's log, if that tells, and else by their timestamps.
 func compare(a, b rows.Order) int {
 	order := 0
 	if a.SourceMs != 0 && b.SourceMs != 0 {
-		order = cmp.Or(cmp.Compare(a.SourceMs, b.SourceMs), cmp.Compare(a.SourcePosition, b.SourcePosition))
+		order = comparePlaces(a, b)
 	}
 	order = cmp.Or(order, cmp.Compare(a.TimestampMs, b.TimestampMs))
 	if a.Partition == b.Partition {

@@ -22,9 +22,9 @@ import (
 type Removed struct {
 	// Truncation is the latest one.
 	Truncation *rows.Order `json:"truncation,omitempty"`
-	// Untracked is the latest change with Debezium's placeholders whose row a late change cannot
-	// correct: the table had no column for the origins, or has forgotten the move.
-	Untracked *rows.Order `json:"untracked,omitempty"`
+	// LastMove has the highest time and position of the moves that have carried unchanged values.
+	// A change after it concerns only the row of its own key.
+	LastMove *rows.Order `json:"lastMove,omitempty"`
 	// Lists have the latest deletions, oldest first.
 	Lists []keyList `json:"lists,omitempty"`
 	// Moves has the latest changes of keys, with the rows of the old keys.

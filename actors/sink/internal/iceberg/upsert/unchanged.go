@@ -1,7 +1,6 @@
 package upsert
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 
@@ -33,7 +32,7 @@ type source struct {
 
 // fillUnchanged gives the rows with placeholders their earlier values. It adds a change for each
 // row of the table whose values this commit brings.
-func (v *View) fillUnchanged(ctx context.Context, reader persistence.TempMapReader, t *catalog.Table, c *Changes, truncation *rows.Order) error {
+func (v *View) fillUnchanged(ctx context.Context, reader persistence.TempMapReader, t *catalog.Table, c *Changes, removed Removed) error {
 	f := filler{c, v, reader, map[source]map[int64][]wish{}}
 	staying, err := f.wantReplacedRows()
 	if err == nil {
@@ -42,7 +41,7 @@ func (v *View) fillUnchanged(ctx context.Context, reader persistence.TempMapRead
 	if err != nil {
 		return err
 	}
-	waiting, err := f.wantWaitingRows(truncation)
+	waiting, err := f.wantWaitingRows(removed.Truncation)
 	if err == nil {
 		err = f.read(ctx, t)
 	}
@@ -62,30 +61,10 @@ func (v *View) fillUnchanged(ctx context.Context, reader persistence.TempMapRead
 			return err
 		}
 	}
-	err = cmp.Or(c.checkCopies(), c.addRepaired(waiting))
-	if err != nil {
-		return err
+	for _, ch := range waiting {
+		c.list = append(c.list, *ch)
 	}
-	return f.correct(ctx, t, truncation)
-}
-
-// checkCopies looks for values from after a move in the row that it has removed. A connector that
-// repeats its events can have filled that from a later row of the old key.
-func (c *Changes) checkCopies() error {
-	for _, m := range c.removals {
-		old := c.moves[m].old
-		if old == nil {
-			continue
-		}
-		row, err := c.log.Read(old.row)
-		if err != nil {
-			return err
-		}
-		for _, origin := range old.target.Layout.Origins(row) {
-			c.outdated = c.outdated || m.compare(*origin) < 0
-		}
-	}
-	return nil
+	return f.correct(ctx, t, removed)
 }
 
 // want asks for the table's row of the key of ch, unless that is another row: one from before the
@@ -99,7 +78,7 @@ func (f *filler) want(ch *change, isOwn func(rows.Order) bool) (found bool, _ er
 		return false, err
 	}
 	awaited, waits := f.waiting[ch.key]
-	isOwnWait := ch.move == nil || ch.move.compare(awaited.place()) <= 0
+	isOwnWait := ch.move == nil || ch.move.compare(awaited.step().Order) <= 0
 	if waits && isOwnWait && awaited.compare(e.order) <= 0 { // or else the table was rolled back
 		ch.move = &awaited
 	}
@@ -143,7 +122,8 @@ func (f *filler) wantRemovedRows() error {
 		if h.old == nil || !h.old.unchanged {
 			continue
 		}
-		found, err := f.want(h.old, func(o rows.Order) bool { return m.compare(o) >= 0 })
+		// A repeated change also takes from a later row, whose origins then show that its values are gone.
+		found, err := f.want(h.old, func(o rows.Order) bool { return h.old.target != nil || m.compare(o) >= 0 })
 		if err != nil {
 			return err
 		}
@@ -184,12 +164,13 @@ func (f *filler) read(ctx context.Context, t *catalog.Table) error {
 		isWanted := func(position int64) bool { return changes[position] != nil }
 		err := datafile.Read(ctx, t.Files, from.DataFile, from.layout.Parquet, isWanted, func(position int64, old []byte) error {
 			for _, w := range changes[position] {
-				ch := w.ch
-				if ch.target == nil {
-					ch.target, ch.row, ch.unchanged = f.targetOf(from.layout, nil), f.log.Append(old), from.layout.HasPlaceholder(old)
-					continue
+				var err error
+				if w.ch.target == nil {
+					w.ch.unchanged = from.layout.HasPlaceholder(old)
+					err = f.setRow(w.ch, from.layout, old)
+				} else {
+					_, _, err = f.fill(w.ch, from.layout, old, fromEarlierRow(w.order))
 				}
-				_, _, err := f.fill(ch, from.layout, old, fromEarlierRow(w.order))
 				if err != nil {
 					return err
 				}
@@ -201,22 +182,5 @@ func (f *filler) read(ctx context.Context, t *catalog.Table) error {
 		}
 	}
 	clear(f.wanted)
-	return nil
-}
-
-// addRepaired adds changes that were made of the table's rows.
-func (c *Changes) addRepaired(repaired []*change) error {
-	for _, ch := range repaired {
-		row, err := c.log.Read(ch.row)
-		if err != nil {
-			return err
-		}
-		partition, err := ch.target.Layout.PartitionOf(row)
-		if err != nil {
-			return err
-		}
-		ch.target = c.targetOf(ch.target.Layout, partition)
-		c.list = append(c.list, *ch)
-	}
 	return nil
 }
