@@ -15,4 +15,6 @@ create procedure churn() language sql as $$
   insert into accounts select i, -1 from generate_series(1, 500) i where random() < 0.05 on conflict do nothing;
   update articles set quantity = quantity + 1 where random() < 0.3;
   update articles set story = repeat(md5(random()::text), 500) where random() < 0.05;
+  -- The new key's event has placeholders too, and may be in another partition than the old key's.
+  update articles set id = nextval('account_ids') where id = (select min(id) from articles) or random() < 0.2;
 $$;
