@@ -2,6 +2,7 @@ package upsert
 
 import (
 	"cmp"
+	"math"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/spool"
@@ -23,6 +24,7 @@ type change struct {
 	redriven  bool
 	unchanged bool // its row has placeholders
 	dropped   bool // a later change has the same key
+	newKey    bool // nothing earlier is known of its key
 }
 
 // Changes are the records of one commit to one table, in the order of their arrival.
@@ -81,6 +83,23 @@ func (c *Changes) targetOf(layout *rows.Layout, partition []byte) *Target {
 	return target
 }
 
+// oldestMs is the lowest timestamp of the changes that counts selects, or math.MaxInt64 if none has one.
+func (c *Changes) oldestMs(counts func(*change) bool) int64 {
+	oldest := int64(math.MaxInt64)
+	for i := range c.list {
+		ch := &c.list[i]
+		if ch.order.TimestampMs > 0 && counts(ch) {
+			oldest = min(oldest, ch.order.TimestampMs)
+		}
+	}
+	return oldest
+}
+
+func anyChange(*change) bool { return true }
+
+// addsRow reports whether ch, after choose, writes a key that the table knows nothing of.
+func addsRow(ch *change) bool { return ch.newKey && !ch.dropped && ch.target != nil }
+
 func later(a, b *rows.Order) *rows.Order {
 	if a == nil || b != nil && compare(*b, *a) >= 0 {
 		return b
@@ -128,6 +147,7 @@ func (c *Changes) choose(truncation *rows.Order, inTable func(Key) (latest, erro
 		if known.found {
 			c.weigh(next, known.order)
 		}
+		next.newKey = !known.found || previous != nil && previous.newKey
 		c.noteMove(next, previous, known)
 		if next.dropped {
 			continue

@@ -29,6 +29,9 @@ const (
 	placeholderAdvice   = "snapshot the source table again, and give it REPLICA IDENTITY FULL"
 )
 
+const forgottenDeletions = "a record is older than the deletions that the table remembers, so it may have brought a deleted row back; " +
+	"if it was redriven or the topic has grown, compare the table with its source"
+
 // Prepare chooses the changes that count, and returns their rows. removed is the table's.
 func (v *View) Prepare(ctx context.Context, t *catalog.Table, removed Removed, to datafile.Target, c *Changes) (Prepared, map[*Target][]spool.Extent, error) {
 	if c.layout != nil { // a compaction may have rewritten the rows since the column was dropped
@@ -79,6 +82,9 @@ func (v *View) Prepare(ctx context.Context, t *catalog.Table, removed Removed, t
 	if placeholders > 0 {
 		v.report.Warn(lastingPlaceholders)
 	}
+	if c.oldestMs(addsRow) <= removed.ForgottenMs {
+		v.report.Warn(forgottenDeletions)
+	}
 	if hasMoves {
 		removed.Moves, err = v.saveMoves(ctx, to, c)
 	}
@@ -88,7 +94,7 @@ func (v *View) Prepare(ctx context.Context, t *catalog.Table, removed Removed, t
 	removed.LastMove = highest(removed.LastMove, c.lastMove)
 	v.report.WarnWhile(removed.Moves.Waiting > 0, waitingPlaceholders)
 	if len(deletions) > 0 {
-		removed, err = removed.with(ctx, t, to.Namer, deletions)
+		removed, err = removed.with(ctx, t, to.Namer, deletions, c.oldestMs(anyChange))
 	}
 	return Prepared{removed, int64(len(deletions)), c.truncation != nil}, chosen, err
 }

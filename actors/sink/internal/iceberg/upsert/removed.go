@@ -27,6 +27,8 @@ type Removed struct {
 	LastMove *rows.Order `json:"lastMove,omitempty"`
 	// Lists have the latest deletions, oldest first.
 	Lists []keyList `json:"lists,omitempty"`
+	// ForgottenMs is the highest timestamp of the deletions that Lists no longer have.
+	ForgottenMs int64 `json:"forgottenMs,omitempty"`
 	// Moves has the latest changes of keys, with the rows of the old keys.
 	Moves movesFile `json:"moves,omitzero"`
 }
@@ -36,11 +38,15 @@ type keyList struct {
 	Name  string `json:"name"`
 	Count int64  `json:"count"`
 	End   int64  `json:"end"` // the number of all deletions up to its last
+	// LatestMs is the highest timestamp of its deletions.
+	LatestMs int64 `json:"latestMs,omitempty"`
 }
 
 const (
 	// rememberedDeletions is how many a table remembers at least.
 	rememberedDeletions = 1_000_000
+	// heldDeletions is how many it remembers at most, while it reads records that are older than they.
+	heldDeletions = 50_000_000
 	// maxListDeletions bounds a merged list, at about 10 MB.
 	maxListDeletions = 250_000
 )
@@ -70,6 +76,14 @@ func (r Removed) total() int64 {
 	return r.Lists[len(r.Lists)-1].End
 }
 
+// listed counts the deletions that r remembers.
+func (r Removed) listed() int64 {
+	if len(r.Lists) == 0 {
+		return 0
+	}
+	return r.total() - (r.Lists[0].End - r.Lists[0].Count)
+}
+
 // Without returns the locations of the files that r has and other has not.
 func (r Removed) Without(t *catalog.Table, other Removed) (locations []string) {
 	for _, l := range r.Lists {
@@ -87,18 +101,21 @@ func (l keyList) location(t *catalog.Table) string { return t.Location + "/metad
 
 // planLists says what becomes of lists when count deletions follow: some stay, the last ones
 // are merged with the new deletions, and the first may be forgotten. Sizes double, so there are few.
-func planLists(lists []keyList, count int64) (kept, merged []keyList) {
+//
+// oldestMs is the lowest timestamp of the commit. A partition that lags so far can still have the rows
+// that later deletions have removed, if their keys have moved when the topic grew.
+func planLists(lists []keyList, count, oldestMs int64) (forgotten, kept, merged []keyList) {
 	end := len(lists)
 	for end > 0 && lists[end-1].Count <= 2*count && lists[end-1].Count+count <= maxListDeletions {
 		end--
 		count += lists[end].Count
 	}
-	start := end
-	for start > 0 && count < rememberedDeletions {
+	start, needed := end, slices.IndexFunc(lists, func(l keyList) bool { return l.LatestMs >= oldestMs })
+	for start > 0 && (count < rememberedDeletions || needed >= 0 && start > needed && count < heldDeletions) {
 		start--
 		count += lists[start].Count
 	}
-	return slices.Clone(lists[start:end]), lists[end:]
+	return lists[:start], slices.Clone(lists[start:end]), lists[end:]
 }
 
 // deletion is an item of a keyList.
@@ -108,13 +125,17 @@ type deletion struct {
 }
 
 // with writes a list that ends with deletions, and returns r with it.
-func (r Removed) with(ctx context.Context, t *catalog.Table, names datafile.Namer, deletions []deletion) (Removed, error) {
-	kept, merged := planLists(r.Lists, int64(len(deletions)))
+func (r Removed) with(ctx context.Context, t *catalog.Table, names datafile.Namer, deletions []deletion, oldestMs int64) (Removed, error) {
+	forgotten, kept, merged := planLists(r.Lists, int64(len(deletions)), oldestMs)
+	for _, l := range forgotten {
+		r.ForgottenMs = max(r.ForgottenMs, l.LatestMs)
+	}
 	var content []byte
 	list := keyList{End: r.total() + int64(len(deletions))}
 	add := func(d deletion) error {
 		content = appendOrder(append(content, d.key[:]...), d.order)
 		list.Count++
+		list.LatestMs = max(list.LatestMs, d.order.TimestampMs)
 		return nil
 	}
 	for _, old := range merged {

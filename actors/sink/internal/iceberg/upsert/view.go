@@ -95,7 +95,7 @@ func (v *View) follow(ctx context.Context, t *catalog.Table, removed Removed) er
 // keys that come and go would let it grow for ever.
 func (v *View) outdated(t *catalog.Table, data []iceberg.DataFile, removed Removed) bool {
 	return v.rows == nil || v.tableUUID != t.UUID || v.head != nil && !t.Descends(*v.head) ||
-		removed.total() < v.remembered || v.forgotten > countRows(data)+3*rememberedDeletions
+		removed.total() < v.remembered || v.forgotten > countRows(data)+3*max(rememberedDeletions, removed.listed())
 }
 
 func countRows(files []iceberg.DataFile) (count int64) {

@@ -1,0 +1,51 @@
+package iceberg
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/sluicehq/sluice/e2e/tier"
+)
+
+// The topic has grown, so the row is in partition 0 and its deletion in partition 1.
+func TestARowStaysDeletedWhileItsPartitionLagsBehindManyDeletions(t *testing.T) {
+	tier.Full(t)
+	const epochMs, deletionsEach = 1_700_000_000_000, 250_000
+	r := newRig(t, "t")
+	r.compacted = true
+	n := r.start()
+	add := func(partition int, key, body string, ms int64) {
+		r.events = append(r.events, event{"t", key, body, partition, int64(len(r.events)), epochMs + ms})
+	}
+	add(1, "deleted", "", 100)
+	for round := range int64(6) {
+		add(0, "busy", `{"v":"1"}`, round)
+		for i := range deletionsEach {
+			add(1, fmt.Sprint(round, " ", i), "", 200+round)
+		}
+		n.commit()
+	}
+	n.Abandon()
+	n = r.start() // a run's index outlasts the lists
+	add(0, "deleted", `{"v":"2"}`, 50)
+	n.commit()
+	r.expect("t", "_key v", "busy 1")
+
+	add(1, "another", "", 300) // with the lag gone, the oldest deletions go
+	n.commit()
+	n.Abandon()
+	n = r.start()
+	add(0, "new", `{"v":"3"}`, 400)
+	n.commit()
+	warning := r.statusOf("t").Warning
+	if warning != "" {
+		t.Errorf("a new row has the warning %q", warning)
+	}
+	n.redrive(event{"t", "deleted", `{"v":"2"}`, 0, 0, epochMs + 50})
+	n.commit()
+	warning = r.statusOf("t").Warning
+	if !strings.Contains(warning, "older than the deletions") {
+		t.Errorf("a record from before a forgotten deletion has the warning %q", warning)
+	}
+}
