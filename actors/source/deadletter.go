@@ -19,11 +19,10 @@ const deadLetterLogInterval = time.Minute
 
 // rejected holds the dead letters of one batch until they are on disk.
 type rejected struct {
-	letters   []deadletter.Letter
-	written   bool
-	redacted  int  // of the letters
-	discarded int  // likewise, by a full queue
-	final     bool // the source is stopping, and cannot wait for room in the queue
+	letters  []deadletter.Letter
+	written  bool
+	redacted int  // of the letters
+	final    bool // the source is stopping, and cannot wait for room in the queue
 }
 
 // deadLetters is the interceptor.DeadLetters of one run of a source. emitter.mu guards it.
@@ -80,12 +79,12 @@ func (d *deadLetters) write(r *rejected) error {
 	if err != nil {
 		return err
 	}
-	r.written, r.discarded = true, discarded
-	total := d.spec.dead.add(r.letters)
+	r.written = true
 	if discarded > 0 {
-		d.logFull("the dead-letter queue is full; rejected events are discarded")
+		d.countDiscarded(r.letters)
 		return nil
 	}
+	total := d.spec.dead.add(r.letters)
 	last := &r.letters[len(r.letters)-1] // its reason may quote the event, and is not logged
 	d.spec.Tree.Remark(d.self, fmt.Sprintf("interceptors wrote %d events to the dead-letter file %s: %s", total, d.spec.DeadLetters, last.Code))
 	if now := time.Now(); now.Sub(d.logged) >= deadLetterLogInterval {
@@ -94,6 +93,17 @@ func (d *deadLetters) write(r *rejected) error {
 			"interceptor", last.Interceptor, "events", total, "file", d.spec.DeadLetters, "code", last.Code)
 	}
 	return nil
+}
+
+// countDiscarded counts a batch of letters that a full queue has discarded. Those of a stop are
+// lost input, which its report must not offer for a redrive.
+func (d *deadLetters) countDiscarded(letters []deadletter.Letter) {
+	if letters[0].Code == deadletter.CodeStopped {
+		d.spec.Counters.Lost.Add(int64(len(letters)))
+	} else {
+		d.spec.dead.add(letters)
+	}
+	d.logFull("the dead-letter queue is full; rejected events are discarded")
 }
 
 // passedAll reports whether l was set aside between the interceptors and the channels.

@@ -110,7 +110,6 @@ func (e *emitter) rejectIntercepted(batch *record.Slab) error {
 	if err := e.letters.write(&rest); err != nil {
 		return err
 	}
-	e.Counters.Lost.Add(int64(rest.discarded))
 	e.ledger.change(func(t *Tally) {
 		t.Received += int64(batch.Len())
 		t.DeadLettered += int64(batch.Len())
@@ -142,7 +141,6 @@ func (e *emitter) rejectAll(p *plan, batch *record.Slab) error {
 		e.ledger.undo(p.records)
 		return err
 	}
-	e.Counters.Lost.Add(int64(rest.discarded))
 	p.dead.letters = append(p.dead.letters, rest.letters...)
 	e.ledger.routePlan(p, 0)
 	return nil

@@ -36,4 +36,8 @@ func TestEventsThatAFullQueueDiscardsAtAStopCountAsLost(t *testing.T) {
 	if lost := spec.Counters.Lost.Load(); lost != 3 {
 		t.Errorf("%d events count as lost, want 3", lost)
 	}
+	letters := Ref{spec: spec}.DeadLetters()
+	if len(letters) > 0 {
+		t.Errorf("the lost events also count as dead letters: %v", letters)
+	}
 }
