@@ -194,11 +194,13 @@ func reportOfRestore(restored admin.TierRestored) report {
 }
 
 // awaitRestorePoint waits until the tier is said to have the known state.
-func (d *disasters) awaitRestorePoint() {
-	d.must("a restore point", eventually(d.ctx, func(ctx context.Context) (behind error) {
-		for _, n := range d.cluster.all() {
+func (d *disasters) awaitRestorePoint() { d.awaitRestorePointAfter(d.known.at) }
+
+func (s *site) awaitRestorePointAfter(at time.Time) {
+	s.must("a restore point", eventually(s.ctx, func(ctx context.Context) (behind error) {
+		for _, n := range s.cluster.all() {
 			status, err := n.api.Tier(ctx)
-			if status.RestorePoint.After(d.known.at) && status.RestorePointLacks == "" {
+			if status.RestorePoint.After(at) && status.RestorePointLacks == "" {
 				return nil
 			}
 			behind = errors.Join(behind, err, fmt.Errorf("%s says %+v", n.Name(), status))

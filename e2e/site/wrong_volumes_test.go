@@ -5,8 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
+	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 // singleTopic has one replica, so no other node knows its offsets. The standby leaves it out.
@@ -27,6 +32,9 @@ func (o *operator) startWithoutVolumes() {
 	o.cluster.start(o.current, n)
 	meanwhile := o.writeSingle("meanwhile", 1)
 	o.must("a node on empty directories serves", o.services.await(patience, false))
+	if o.layout.tier {
+		o.awaitRestorePointAfter(time.Now())
+	}
 
 	pick(o.rnd, n.stop, n.kill)()
 	o.must("empty the mount points", n.emptyDisks())
@@ -41,7 +49,26 @@ func (o *operator) startWithoutVolumes() {
 		err = errors.Join(err, fmt.Errorf("its %d records do not begin with the one from before", len(records)))
 	}
 	o.must("the right volumes have their records", err)
+	if o.layout.tier {
+		o.keepReplicasRecords()
+	}
 	o.cluster.must("topic", "delete", singleTopic, "--yes")
+}
+
+// keepReplicasRecords gives up the record that only the tier has, as docs/operate/recover.md says.
+// The tier must have kept that one, and none of another topic.
+func (o *operator) keepReplicasRecords() {
+	o.must("the tier keeps what was written meanwhile", eventually(o.ctx, func(context.Context) error {
+		var offer admin.TierTakenOver
+		o.cluster.mustDecode(&offer, "restore", "--take-over-tier", "--dry-run")
+		// The others are topics that were deleted meanwhile.
+		lacked := slices.DeleteFunc(offer.Unused, func(text string) bool { return !strings.HasPrefix(text, "records of ") })
+		if len(lacked) != 1 || !strings.HasPrefix(lacked[0], "records of "+singleTopic+" ") {
+			return fmt.Errorf("a take-over would delete %q", lacked)
+		}
+		return nil
+	}))
+	o.cluster.must("restore", "--take-over-tier", "--accept-loss", "--yes")
 }
 
 // writeSingle returns the offset of a new record, which must be at least unused.
