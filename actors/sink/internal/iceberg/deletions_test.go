@@ -2,6 +2,8 @@ package iceberg
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -47,5 +49,40 @@ func TestARowStaysDeletedWhileItsPartitionLagsBehindManyDeletions(t *testing.T) 
 	warning = r.statusOf("t").Warning
 	if !strings.Contains(warning, "older than the deletions") {
 		t.Errorf("a record from before a forgotten deletion has the warning %q", warning)
+	}
+}
+
+// Spark's remove_orphan_files deletes the lists, since no snapshot names them.
+func TestARedriveWarnsAfterAnotherEngineHasRemovedTheDeletedKeys(t *testing.T) {
+	const epochMs = 1_700_000_000_000
+	for name, isMerged := range map[string]bool{"the table still names the list": false, "a later list has taken its place": true} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, "t")
+			r.compacted = true
+			n := r.start()
+			add := func(key, body string, ms int64) {
+				r.events = append(r.events, event{"t", key, body, 0, int64(len(r.events)), epochMs + ms})
+				n.commit()
+			}
+			add("deleted", `{"v":"1"}`, 100)
+			add("deleted", "", 200)
+			add("kept", `{"v":"1"}`, 250) // its commit reads the list
+			lists, err := filepath.Glob(filepath.Join(r.dirOf("t"), "metadata", "*.keys"))
+			if err != nil || len(lists) != 1 {
+				t.Fatalf("the table has the lists %v, %v; want one", lists, err)
+			}
+			r.must(os.Remove(lists[0]))
+			if isMerged {
+				add("another", "", 300)
+			}
+			n.Abandon()
+			n = r.start() // a run's index outlasts the lists
+			n.redrive(event{"t", "deleted", `{"v":"1"}`, 0, 0, epochMs + 100})
+			n.commit()
+			warning := r.statusOf("t").Warning
+			if !strings.Contains(warning, "a deleted row back") {
+				t.Errorf("a record from before a removed deletion has the warning %q", warning)
+			}
+		})
 	}
 }

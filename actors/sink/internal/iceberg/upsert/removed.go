@@ -139,7 +139,10 @@ func (r Removed) with(ctx context.Context, t *catalog.Table, names datafile.Name
 		return nil
 	}
 	for _, old := range merged {
-		if err := old.read(ctx, t, 0, add); err != nil && !errors.Is(err, fs.ErrNotExist) { // see View.followRemoved
+		err := old.read(ctx, t, 0, add)
+		if errors.Is(err, fs.ErrNotExist) { // see View.followRemoved
+			r.ForgottenMs = max(r.ForgottenMs, old.LatestMs)
+		} else if err != nil {
 			return r, err
 		}
 	}
