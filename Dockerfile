@@ -4,7 +4,7 @@
 #   docker build -t sluice:jre --target jre .  also Java, for Java plugins
 #
 # packaging/image/build.sh builds them from a binary that exists already.
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

@@ -13,7 +13,7 @@ func checkout(t *testing.T, folders map[string]string, reasons string) string {
 	t.Helper()
 	dir := t.TempDir()
 	files := map[string]string{
-		"go.mod":    "module example.com/m\ngo 1.26\n",
+		"go.mod":    "module example.com/m\ngo 1.27\n",
 		packageList: "# All.\n\n# For embedders.\nsdk: . more\n\n# Others.\nother: .\n",
 		reasonList:  "# A comment: no entry.\n" + reasons,
 	}

@@ -16,7 +16,7 @@ jobs:
       - uses: actions/checkout@v4
         with: {fetch-depth: 0, persist-credentials: false}
       - uses: actions/setup-go@v5
-        with: {go-version: "1.26", check-latest: true, cache: false}
+        with: {go-version: "1.27", check-latest: true, cache: false}
       - uses: goreleaser/goreleaser-action@v6
         with: {version: "~> v2", install-only: true}
       - run: go test -timeout=20m ./...

@@ -62,6 +62,19 @@ func read(t *testing.T, text string, edit ...func(*load.Options)) (*topologies.T
 	return got, faults
 }
 
+// Deployed topologies may have these, and yaml/v4 refuses them.
+func TestYAMLThatTheReleasesAcceptIsRead(t *testing.T) {
+	valid := strings.Replace(shop, "1_000", "10000", 1)
+	for old, lax := range map[string]string{`x.y: "1"}`: `x.y: app:}`, `kind: app,`: `kind: -,`, `[c1, c2]`: `[c1, c2]# both`} {
+		_, faults := read(t, strings.Replace(valid, old, lax, 1))
+		for _, f := range faults {
+			if f.Severity == topologies.Error {
+				t.Errorf("with %s: %s", lax, f)
+			}
+		}
+	}
+}
+
 func TestYAMLBecomesTheSameTopologyAsDottedNames(t *testing.T) {
 	text := strings.Replace(shop, "1_000", "10000", 1)
 	top, faults := read(t, text)

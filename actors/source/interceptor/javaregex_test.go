@@ -139,6 +139,13 @@ func TestARunawayPatternStopsAtItsTimeLimit(t *testing.T) {
 	}
 }
 
+// regexp2/v2 limits the backtracking stack by default, which fails such an event.
+func TestALongTextMatchesAPatternThatBacktracks(t *testing.T) {
+	if ok, err := compile(t, `(?!#)(a|b)*`).Full([]byte(strings.Repeat("ab", 25_000))); !ok || err != nil {
+		t.Fatalf("got %v, %v, want a match", ok, err)
+	}
+}
+
 func TestALongTextIsSearchedLikeAShortOne(t *testing.T) {
 	text := []byte(strings.Repeat("x", 30<<20) + "key=12 ")
 	loc, err := compile(t, `k(e+)y=(\d+)`).Find(text, 5, nil)

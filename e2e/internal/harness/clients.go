@@ -74,7 +74,7 @@ type TestedClient struct {
 // TestedClients are those that have been seen to pass.
 var TestedClients = []TestedClient{
 	{
-		Name: "franz-go", Version: "1.22.5", Test: "TestFranzGosOwnTestsPass",
+		Name: "franz-go", Version: "1.22.6", Test: "TestFranzGosOwnTestsPass",
 		Runs: "all tests of its own `pkg/kgo` except one that logs in with an unsigned OAuth token and one that also skips itself against Kafka 4, " +
 			"in plaintext and, against one node, with SCRAM and over mutual TLS with ACLs (less one test that sets its own dialer); its group and transaction ETL tests while the node is killed with `-9`",
 	},

@@ -96,6 +96,16 @@ func TestEveryFormOfASchemaReadsItsRecords(t *testing.T) {
 	}
 }
 
+// Stored schemas may have these. regexp2/v2 reads the escapes as letters, or refuses the pattern.
+func TestAPatternWithALookaheadKeepsItsEscapes(t *testing.T) {
+	s := mustParse(t, jsonOf(`{"type":"string","pattern":"\\A(?!x)\\p{L}\\-\\z"}`))
+	for text, matches := range map[string]bool{`"é-"`: true, `"x-"`: false, `"Ap{L}-z"`: false} {
+		if _, err := s.Encode(nil, []byte(text), ""); (err == nil) != matches {
+			t.Errorf("%s: got %v, want a match: %v", text, err, matches)
+		}
+	}
+}
+
 func TestAvroThatOnlyOlderRegistriesTookIsRead(t *testing.T) {
 	d := avroOf(`{"type":"record","name":"a-b.R","fields":[{"name":"s","type":"string","default":null,"aliases":["s"]},
 		{"name":"d","type":{"type":"bytes","logicalType":"decimal"},"default":"\u00ff"},{"name":"m","type":"x.M","default":{}}]}`)
