@@ -6,7 +6,6 @@ import (
 	"encoding/asn1"
 	"encoding/binary"
 	"slices"
-	"strings"
 	"unicode"
 	"unicode/utf16"
 
@@ -22,13 +21,9 @@ type jksEntries struct {
 }
 
 // readJKS reads a JKS file, and decrypts its keys if keys is set.
-//
-// The file's trailing digest is not checked, because it needs the store's password: a
-// truststore is often configured without one, and for a keystore password is the key's.
-// Load checks the digest last, when it has read every entry.
 func readJKS(text []byte, password string, keys bool) (e jksEntries, err error) {
-	store := keystore.New(keystore.WithCaseExactAliases())
-	if err := store.Load(bytes.NewReader(text), nil); err != nil && !isDigestError(err) {
+	store, err := loadJKS(text)
+	if err != nil {
 		return e, errKeystore
 	}
 	var keyAliases []string
@@ -58,10 +53,28 @@ func readJKS(text []byte, password string, keys bool) (e jksEntries, err error) 
 	return e, nil
 }
 
-// isDigestError goes by the text because the library has no error values for it.
-func isDigestError(err error) bool {
-	return err.Error() == "got invalid digest" || strings.HasPrefix(err.Error(), "read digest:")
+// loadJKS ignores the file's trailing digest, because that needs the store's password: a
+// truststore is often configured without one, and for a keystore we are given the key's.
+// The library insists on a digest, so it gets the entries with that of the empty password.
+func loadJKS(text []byte) (keystore.KeyStore, error) {
+	store := keystore.New(keystore.WithCaseExactAliases())
+
+	// A first pass finds where the entries end. The padding stands in for a missing digest.
+	padded := bytes.NewReader(slices.Concat(text, make([]byte, sha1.Size)))
+	if err := store.Load(padded, nil); err == nil || !isDigestError(err) {
+		return store, err
+	}
+	entries := text[:len(text)-padded.Len()]
+
+	digest := sha1.Sum(slices.Concat([]byte(jksDigestSalt), entries))
+	return store, store.Load(bytes.NewReader(slices.Concat(entries, digest[:])), nil)
 }
+
+// jksDigestSalt is what Java hashes between the password and the entries.
+const jksDigestSalt = "Mighty Aphrodite"
+
+// isDigestError goes by the text because the library has no error value for it.
+func isDigestError(err error) bool { return err.Error() == "got invalid digest" }
 
 func chainOf(store keystore.KeyStore, keyAlias string) (chain [][]byte) {
 	certificates, _ := store.GetPrivateKeyEntryCertificateChain(keyAlias) // fails only for other aliases

@@ -95,6 +95,21 @@ func TestTruststoresOfKeytoolAndOpenSSLOpen(t *testing.T) {
 	}
 }
 
+func TestOnlyTheEntriesOfAJKSFileMustBeWhole(t *testing.T) {
+	whole, err := os.ReadFile("testdata/trust.jks")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const digestBytes = 20
+	withNewline := append(slices.Clone(whole), '\n')
+	for size := range len(withNewline) + 1 {
+		e, err := readJKS(withNewline[:size], "", false)
+		if want := size >= len(whole)-digestBytes; (err == nil) != want || (len(e.trusted) == 1) != want {
+			t.Fatalf("%d of %d bytes: got %d certificates, %v", size, len(whole), len(e.trusted), err)
+		}
+	}
+}
+
 // The MAC's iteration count is set to what would take years to compute. The contents can
 // be read without the MAC.
 func TestAHugeIterationCountIsNotComputed(t *testing.T) {
