@@ -129,7 +129,8 @@ func TestScanRefusesInvalidCompressedData(t *testing.T) {
 		}
 	}
 	// Go can read this, the Java client cannot.
-	if _, err := wrapped(record.Snappy, 20, s2.EncodeBest(nil, records)).Scan(nil); !errors.Is(err, record.ErrCorrupt) {
+	//lint:ignore SA1019 S2 is what Snappy readers must refuse
+	if _, err := wrapped(record.Snappy, 20, s2.EncodeBest(nil, records)).Scan(nil); !errors.Is(err, record.ErrCorrupt) { //nolint:staticcheck // as above
 		t.Errorf("S2 as snappy: got %v", err)
 	}
 }
