@@ -21,6 +21,8 @@ import (
 
 const (
 	samplePause = 5 * time.Second
+	// returnTime is how long a node that was cut off takes to get its leaders and their clients back.
+	returnTime = 30 * time.Second
 	// growthMax is by what factor a resource may grow: the node's share of replicas, leaders and
 	// clients changes during a run.
 	growthMax = 1.5
@@ -55,6 +57,7 @@ type usage struct {
 	node          *node
 	series        map[string]*series // only for the loop, until it is stopped
 	packedBatches float64            // likewise
+	cutOffAt      time.Time          // when the node was last seen cut off; likewise
 }
 
 func watchUsage(s *site, n *node) *usage {
@@ -78,6 +81,9 @@ func (u *usage) add(name string, noise, value float64) {
 func (u *usage) sampleProcess(ctx context.Context) {
 	// A node that is cut off loses its clients. That would make their return look like a leak, or hide one.
 	if u.site.suspect.Load() == u.node {
+		u.cutOffAt = time.Now()
+	}
+	if time.Since(u.cutOffAt) < returnTime {
 		return
 	}
 	// Without a collection the heap shows garbage and pooled buffers, which hide a leak or look like one.
