@@ -3,6 +3,8 @@
 package tierstore
 
 import (
+	"bytes"
+	"math"
 	"slices"
 	"testing"
 
@@ -42,4 +44,35 @@ func TestGapsAreFoundInTheTier(t *testing.T) {
 	old.Gaps = offsetgap.Tracker{}
 	f.must(w.publish(old))
 	check("of an earlier release", offsetgap.List{{From: 6, To: wide}}, true)
+}
+
+// A log that was restored from a file has a gap from offset 1 on, and then continues from a tier that ends at 6.
+func TestAGapThatBeginsAmongTieredRecordsIsServedWithoutOverlap(t *testing.T) {
+	const tierEnd, gapEnd = 6, 100
+	f := newFixture(t, tierEnd, 60)
+	records := slices.Concat(f.log...)
+	f.must(f.upload(tierEnd))
+	f.log = []record.Batch{record.Blank(1, gapEnd, 7)}
+	w, err := f.tier.Writer(t.Context(), orders, sparseLog{f})
+	f.must(err)
+	f.must(w.Upload(gapEnd, 1, nil))
+
+	check := func(what string) {
+		t.Helper()
+		for from := range record.Offset(tierEnd + 1) { // a read goes on into the next object only if that is cached
+			_, err := f.reader(nil).Read(from, gapEnd, 1, nil)
+			f.must(err)
+		}
+		got, err := f.reader(nil).Read(0, gapEnd, 1<<20, nil)
+		if want := slices.Concat(records, record.Blank(tierEnd, gapEnd, 7)); err != nil || !bytes.Equal(got, want) {
+			t.Errorf("%s: got %x (%v), want %x", what, got, err, want)
+		}
+	}
+	check("as uploaded")
+	f.must(f.mergeAll(new(Merger), MergeLimits{Bytes: 1 << 20, Delay: math.MaxInt64}))
+	if objects := f.names(".records"); len(objects) != 1 {
+		t.Fatalf("not merged: %v", objects)
+	}
+	f.restart()
+	check("merged")
 }

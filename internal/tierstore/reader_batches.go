@@ -118,11 +118,17 @@ func (r Reader) take(held lease, from record.Offset, accept func(record.Batch) b
 func (r Reader) Read(from, to record.Offset, limit int, buf []byte) ([]byte, error) {
 	to = min(to, r.head.End)
 	before, full, salvaged := len(buf), false, false
+	var end record.Offset // of the batches in buf
 	accept := func(b record.Batch) bool {
 		if n := len(buf) - before; b.LastOffset() >= to || n > 0 && n+len(b) > limit {
 			return false
 		}
-		buf = append(buf, b...)
+		// The gap of a log that has continued from the tier begins among the tier's records. franz-go
+		// takes batches that overlap for corrupt.
+		if b.BaseOffset() < end && end <= b.LastOffset() && b.Blank() {
+			b = record.Blank(end, b.LastOffset()+1, b.LeaderEpoch())
+		}
+		buf, end = append(buf, b...), b.LastOffset()+1
 		if salvaged && b.LeaderEpoch() == unknownEpoch && !IsGap(b) && r.epochAt != nil {
 			record.SetLeaderEpoch(buf[len(buf)-len(b):], r.epochAt(b.BaseOffset()))
 		}
