@@ -205,6 +205,9 @@ func rotationAge(path string) int {
 func (t *taildir) discover(m found, starting bool) *tailFile {
 	f := &tailFile{id: m.id, path: m.path, firstPath: m.path, group: m.group, average: 200, grew: time.Now(), listed: true, opened: &t.opened}
 	t.files[m.id] = f
+	if !starting {
+		t.dropLateEntry(m)
+	}
 	if starting && t.skipToEnd && m.size > 0 && !t.known(f) {
 		f.pos, f.scanned = m.size, m.size
 		if t.resumed {

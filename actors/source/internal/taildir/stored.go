@@ -149,7 +149,7 @@ func (t *taildir) entryOf(f *tailFile) (position, bool) {
 // dropEntries forgets the position file's entries whose files did not come within
 // the idle time: as with stored streams, their inodes may be other files' later.
 func (t *taildir) dropEntries() {
-	if len(t.listed) == 0 || t.started.IsZero() || time.Since(t.started) < t.idle {
+	if len(t.listed) == 0 || !t.entriesExpired() {
 		return
 	}
 	followed := map[uint64]bool{}
@@ -157,6 +157,17 @@ func (t *taildir) dropEntries() {
 		followed[id.Inode] = true
 	}
 	maps.DeleteFunc(t.listed, func(inode uint64, _ []position) bool { return !followed[inode] })
+}
+
+func (t *taildir) entriesExpired() bool {
+	return !t.started.IsZero() && time.Since(t.started) >= t.idle
+}
+
+// dropLateEntry is dropEntries for one file that has just come, since not every listing follows that.
+func (t *taildir) dropLateEntry(m found) {
+	if entries, ok := t.listed[m.id.Inode]; ok && t.entriesExpired() {
+		t.listed[m.id.Inode] = slices.DeleteFunc(entries, func(p position) bool { return p.Path == m.path })
+	}
 }
 
 // identify finds out what is remembered of f, and gives it its stream.

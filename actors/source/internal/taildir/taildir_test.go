@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/source"
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/source/internal/taildir"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
@@ -778,6 +779,23 @@ func TestTaildirForgetsFlumesPositionsOfFilesThatDoNotCome(t *testing.T) {
 	tl.waitForgotten(1) // so the idle time has passed
 	tl.do(os.Rename(tl.path("a.tmp"), tl.path("a.log")))
 	tl.wants("zero", "one", "two")
+}
+
+func TestTaildirForgetsFlumesPositionsAlsoWhileTheChannelIsFull(t *testing.T) {
+	tier.Long(t) // a blocked source lists its directories once a second
+	tl := newTail(t, `.*\.log`, "idleTimeout", "500", "batchSize", "1")
+	tl.write("a.tmp", "one\ntwo\n")
+	text := fmt.Sprintf(`[{"inode":%d,"pos":4,"file":%q}]`, inode(t, tl.path("a.tmp")), tl.path("a.log"))
+	tl.do(os.WriteFile(tl.settings["positionFile"], []byte(text), 0o644))
+	all := tl.block("b.log")
+	tl.waitUnsettled(all) // so the idle time has passed
+	tl.do(os.Rename(tl.path("a.tmp"), tl.path("a.log")))
+	tl.eventually("the source has found a.log", func() bool { return tl.src.(api.FileLister).Files(2).Count == 2 })
+	tl.out.SetFull(false)
+	tl.out.Wait(t, "the last line of a.log", func() bool { return slices.Contains(tl.out.Bodies(), "two") })
+	if !slices.Contains(tl.out.Bodies(), "one") {
+		t.Error("the first line of a.log was skipped")
+	}
 }
 
 // Somebody ran Flume in between, or wants lines again.
