@@ -7,7 +7,7 @@
 
 get() {
   python3 -m pip install --quiet --disable-pip-version-check --only-binary :all: --upgrade --target "$home" \
-    'pyiceberg[pyarrow,pyiceberg-core]==0.12.0' duckdb==2.0.0 duckdb-extension-{iceberg,avro,httpfs}==2.0.0 pytz==2026.6
+    'pyiceberg[pyarrow,pyiceberg-core]==0.12.0' duckdb==1.5.5 duckdb-extension-{iceberg,avro,httpfs}==1.5.5 pytz==2026.6
 }
 
 run() { fail "iceberg-readers has no server"; }
