@@ -15,9 +15,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"unicode/utf16"
 
 	"github.com/sluicehq/sluice/internal/encoding/binread"
+	"github.com/sluicehq/sluice/internal/security/keystores"
 )
 
 const (
@@ -49,20 +49,11 @@ func Read(data []byte, password string) (Store, error) {
 		return nil, errFormat
 	}
 	body, digest := data[:len(data)-sha1.Size], data[len(data)-sha1.Size:]
-	if subtle.ConstantTimeCompare(digestOf(body, password), digest) != 1 {
+	if subtle.ConstantTimeCompare(keystores.Digest(body, password), digest) != 1 {
 		return nil, ErrPassword
 	}
 	r := binread.New(body[8:])
 	return parseEntries(&r)
-}
-
-func digestOf(body []byte, password string) []byte {
-	var text []byte
-	for _, unit := range utf16.Encode([]rune(password)) {
-		text = binary.BigEndian.AppendUint16(text, unit)
-	}
-	sum := sha1.Sum(slices.Concat(text, []byte("Mighty Aphrodite"), body))
-	return sum[:]
 }
 
 func parseEntries(r *binread.Reader) (Store, error) {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/internal/encoding/binread"
+	"github.com/sluicehq/sluice/internal/security/keystores"
 )
 
 // These tests write their own key store. e2e reads one that keytool has made.
@@ -52,7 +53,7 @@ func keyStoreBody(t testing.TB, algorithm string, iterations int) []byte {
 }
 
 func readKey(body []byte, storePassword, alias, keyPassword string) ([]byte, error) {
-	store, err := Read(slices.Concat(body, digestOf(body, "store password")), storePassword)
+	store, err := Read(slices.Concat(body, keystores.Digest(body, "store password")), storePassword)
 	if err != nil {
 		return nil, err
 	}

@@ -19,7 +19,7 @@ func zstdEncoder(level zstd.EncoderLevel, windowBytes int, overrides ...zstd.EOp
 
 // ZstdLevel returns BatchZstd at a level of libzstd's scale, and about what one writer allocates.
 func ZstdLevel(level int) (e *Encoder, memoryBytes int) {
-	// The library's speeds beyond this one take 5 to 40 times the CPU, and 100 MB a writer.
+	// The library's level above SpeedBestCompression takes 5 to 40 times the CPU, and 100 MB a writer.
 	speed := min(zstd.EncoderLevelFromZstd(level), zstd.SpeedBestCompression)
 	if speed == zstd.SpeedBestCompression {
 		return zstdLevels[speed], 40 << 20

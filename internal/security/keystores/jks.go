@@ -65,13 +65,14 @@ func loadJKS(text []byte) (keystore.KeyStore, error) {
 		return store, err
 	}
 	entries := text[:len(text)-padded.Len()]
-
-	digest := sha1.Sum(slices.Concat([]byte(jksDigestSalt), entries))
-	return store, store.Load(bytes.NewReader(slices.Concat(entries, digest[:])), nil)
+	return store, store.Load(bytes.NewReader(slices.Concat(entries, Digest(entries, ""))), nil)
 }
 
-// jksDigestSalt is what Java hashes between the password and the entries.
-const jksDigestSalt = "Mighty Aphrodite"
+// Digest returns what follows the entries of a JKS or JCEKS file with that password.
+func Digest(entries []byte, password string) []byte {
+	sum := sha1.Sum(slices.Concat(bigEndian(password), []byte("Mighty Aphrodite"), entries))
+	return sum[:]
+}
 
 // isDigestError goes by the text because the library has no error value for it.
 func isDigestError(err error) bool { return err.Error() == "got invalid digest" }

@@ -1,6 +1,7 @@
 package keystores
 
 import (
+	"crypto/sha1"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/asn1"
@@ -100,11 +101,10 @@ func TestOnlyTheEntriesOfAJKSFileMustBeWhole(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const digestBytes = 20
 	withNewline := append(slices.Clone(whole), '\n')
 	for size := range len(withNewline) + 1 {
 		e, err := readJKS(withNewline[:size], "", false)
-		if want := size >= len(whole)-digestBytes; (err == nil) != want || (len(e.trusted) == 1) != want {
+		if want := size >= len(whole)-sha1.Size; (err == nil) != want || (len(e.trusted) == 1) != want {
 			t.Fatalf("%d of %d bytes: got %d certificates, %v", size, len(whole), len(e.trusted), err)
 		}
 	}

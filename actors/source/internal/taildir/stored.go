@@ -163,7 +163,8 @@ func (t *taildir) entriesExpired() bool {
 	return !t.started.IsZero() && time.Since(t.started) >= t.idle
 }
 
-// dropLateEntry is dropEntries for one file that has just come, since not every listing follows that.
+// dropLateEntry forgets the expired entry of a file that has just come. Only look calls dropEntries,
+// and the other listings must leave the entries of rotated logs to the search for those.
 func (t *taildir) dropLateEntry(m found) {
 	if entries, ok := t.listed[m.id.Inode]; ok && t.entriesExpired() {
 		t.listed[m.id.Inode] = slices.DeleteFunc(entries, func(p position) bool { return p.Path == m.path })
