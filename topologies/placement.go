@@ -115,7 +115,8 @@ func (c Component) instance(number int) Component {
 		}
 		values[name] = v
 	}
-	c.Settings = NewSettings(c.Kind, c.Settings.Name()+"-"+strconv.Itoa(number), values)
+	c.Settings = c.Settings.WithValues(values)
+	c.Settings.name += "-" + strconv.Itoa(number)
 	return c
 }
 

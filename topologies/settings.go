@@ -61,6 +61,7 @@ type Settings struct {
 	values map[string]Value
 	failed *[]*Failure
 	policy ReadPolicy // may be nil
+	compat bool       // the defaults are Flume's
 }
 
 // Failure is a property that cannot be used.
@@ -154,6 +155,18 @@ func (s Settings) With(name string, v Value) Settings {
 	return s
 }
 
+// WithValues returns s with these properties in place of its own, of which nothing has failed yet.
+func (s Settings) WithValues(values map[string]Value) Settings {
+	s.values = markSecrets(s.kind, values)
+	return s.Afresh()
+}
+
+// WithCompat returns s with Flume's defaults, also the unsafe ones, if compat is true. Its parts inherit them.
+func (s Settings) WithCompat(compat bool) Settings {
+	s.compat = compat
+	return s
+}
+
 // ReadPolicy limits the local files that events can make a component read.
 type ReadPolicy interface {
 	CheckRead(path string) error
@@ -196,7 +209,7 @@ func (s Settings) String(name string) string {
 		return s.values[written].Text
 	}
 	if p := s.property(name); p != nil {
-		return p.Default
+		return p.DefaultFor(s.compat)
 	}
 	return ""
 }
@@ -241,7 +254,7 @@ func (s Settings) Int64(name string) int64 {
 		why = fmt.Sprintf("%d is out of range: %d to %d", n, p.Min, p.Max)
 	}
 	if why != "" && p != nil && p.Lenient {
-		n, _ = strconv.ParseInt(p.Default, 10, 64) // as Flume does
+		n, _ = strconv.ParseInt(p.DefaultFor(s.compat), 10, 64) // as Flume does
 		return n
 	}
 	if why != "" {
@@ -319,7 +332,7 @@ func (s Settings) Sub(prefix string, kind *kinds.Kind) Settings {
 		}
 	}
 	name := strings.TrimSpace(s.name + " " + strings.TrimSuffix(prefix, "."))
-	return Settings{kind: kind, name: name, values: values, failed: s.failed, policy: s.policy}
+	return Settings{kind: kind, name: name, values: values, failed: s.failed, policy: s.policy, compat: s.compat}
 }
 
 // Keys are the names of all properties in the file that begin with prefix,

@@ -28,6 +28,16 @@ type Agent struct {
 	Identity             Identity
 }
 
+// SetCompat sets Compat, and with it the defaults of a's components.
+func (a *Agent) SetCompat(compat bool) {
+	a.Compat = compat
+	for _, components := range a.ByCategory() {
+		for i := range components {
+			components[i].Settings = components[i].Settings.WithCompat(compat)
+		}
+	}
+}
+
 // Component is a source, a channel or a sink.
 type Component struct {
 	Name     string

@@ -141,7 +141,7 @@ func addUserHome(t *topologies.Topology, properties map[string]string) {
 			if p, ok := c.Kind.Property(name); ok && strings.HasPrefix(p.Default, "~/") {
 				values, at := c.Settings.Values(), topologies.Pos{File: "-Duser.home"}
 				values[name] = topologies.Value{Text: filepath.Join(home, p.Default[2:]), Pos: at, Key: at}
-				c.Settings = topologies.NewSettings(c.Kind, c.Settings.Name(), values)
+				c.Settings = c.Settings.WithValues(values)
 			}
 		}
 	}

@@ -38,7 +38,7 @@ func AddSystem(t *topologies.Topology, properties map[string]string) {
 				addSystem(values, "kafka.producer.", system)
 				addSystem(values, "kafka.consumer.", system)
 				if !maps.Equal(values, c.Settings.Values()) {
-					c.Settings = topologies.NewSettings(c.Kind, c.Settings.Name(), values)
+					c.Settings = c.Settings.WithValues(values)
 				}
 			}
 		}

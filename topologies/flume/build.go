@@ -132,7 +132,7 @@ func (b *builder) component(c *component, category kinds.Category, to []text) (t
 	}
 	ok = b.parts(c, kind, values, "")
 	b.unknown(c, kind, values)
-	out.Settings = topologies.NewSettings(kind, fmt.Sprintf("%s %s.%s", singular[c.word], b.a.name, c.name), values)
+	out.Settings = topologies.NewSettings(kind, fmt.Sprintf("%s %s.%s", singular[c.word], b.a.name, c.name), values).WithCompat(b.o.Compat)
 	b.seen[c] = out
 	return out, b.values(c, category, &out) && ok
 }

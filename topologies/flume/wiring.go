@@ -59,7 +59,7 @@ func settingsWith(s topologies.Settings, name, text string) topologies.Settings 
 	v := values[name]
 	v.Text = text
 	values[name] = v
-	return topologies.NewSettings(s.Kind(), s.Name(), values)
+	return s.WithValues(values)
 }
 
 // namesMax bounds the names that a message lists.

@@ -67,9 +67,11 @@ type Property struct {
 	// Name as in Flume, without the component's prefix: "hdfs.batchSize".
 	// A part in angle brackets stands for any one name ("filegroups.<g>"),
 	// a last part "*" for any rest ("kafka.producer.*").
-	Name     string
-	Type     Type
-	Default  string // as it would stand in the file; "" is none
+	Name    string
+	Type    Type
+	Default string // as it would stand in the file; "" is none
+	// Flume is set where Flume's default is unsafe, and Default is therefore another.
+	Flume    *FlumeDefault `json:"-"`
 	Required bool
 	Unit     string   // "ms", "s", "bytes", "events", …
 	Min, Max int64    // bounds of numbers; both 0: none
@@ -90,6 +92,21 @@ type Property struct {
 	Meaning string // one sentence
 	Support Support
 	Note    string // what differs; also what Flume does where sluice repairs it
+}
+
+// FlumeDefault is a default of Flume's that loses, repeats or leaks data. Only --compat flume has it.
+type FlumeDefault struct {
+	Value string
+	// Would says what goes wrong with Value. It continues "Flume would".
+	Would string
+}
+
+// DefaultFor is the default with or without --compat flume.
+func (p *Property) DefaultFor(compat bool) string {
+	if compat && p.Flume != nil {
+		return p.Flume.Value
+	}
+	return p.Default
 }
 
 // PartPrefix is where the properties of the part stand that name, a Class

@@ -52,5 +52,6 @@ var splitAtNul = Property{Name: "splitAtNul", Type: Bool, Default: "false", Supp
 	Meaning: "Whether a NUL byte ends a message too, as Python's SysLogHandler and some devices send them."}
 
 var followSymlinks = Property{Name: "followSymlinks", Type: Enum, Values: []string{"owner", "always", "never"}, Default: "owner",
-	Support: Noted, Note: "sluice only; with --compat flume the default is always, as in Flume.",
+	Flume:   &FlumeDefault{"always", "follow a symbolic link whose owner does not own its target"},
+	Support: Noted, Note: "sluice only",
 	Meaning: "Which symbolic links to files are read; owner takes those whose owner also owns the target."}

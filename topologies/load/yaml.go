@@ -43,7 +43,7 @@ func readYAML(files []flume.File, o Options) (*topologies.Topology, []topologies
 		r = read(onHosts)
 	}
 	for i := range r.t.Agents {
-		r.t.Agents[i].Compat = r.compat || o.Compat
+		r.t.Agents[i].SetCompat(r.compat || o.Compat)
 	}
 	r.wanted(files[0].Name)
 	for _, f := range topologies.Validate(r.t) {

@@ -46,6 +46,6 @@ func addSystem(c *topologies.Component, properties map[string]string) {
 		}
 	}
 	if len(values) > before {
-		c.Settings = topologies.NewSettings(c.Kind, c.Settings.Name(), values)
+		c.Settings = c.Settings.WithValues(values)
 	}
 }

@@ -49,7 +49,7 @@ func settingsOf(c topologies.Component) []ComponentSetting {
 	}
 	for _, p := range c.Kind.Properties {
 		if p.Default != "" && c.Settings.Written(p.Name) == "" && !strings.ContainsAny(p.Name, "<*") {
-			list = append(list, ComponentSetting{p.Name, p.Default, true})
+			list = append(list, ComponentSetting{p.Name, c.Settings.String(p.Name), true})
 		}
 	}
 	return list

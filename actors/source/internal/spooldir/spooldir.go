@@ -141,7 +141,7 @@ func New(settings topologies.Settings, env api.Env) (api.Source, error) {
 		dir:         settings.String("spoolDir"),
 		suffix:      settings.String("fileSuffix"),
 		recursive:   settings.Bool("recursiveDirectorySearch"),
-		links:       readLinkPolicy(settings, env.Compat),
+		links:       readLinkPolicy(settings),
 		order:       strings.ToLower(settings.String("consumeOrder")),
 		pollDelay:   settings.Duration("pollDelay"),
 		pollNow:     make(chan struct{}, 1),

@@ -22,10 +22,7 @@ const (
 	linksAlways linkPolicy = "always"
 )
 
-func readLinkPolicy(settings topologies.Settings, compat bool) linkPolicy {
-	if compat && !settings.Has("followSymlinks") {
-		return linksAlways
-	}
+func readLinkPolicy(settings topologies.Settings) linkPolicy {
 	p := linkPolicy(strings.ToLower(settings.String("followSymlinks")))
 	if p != linksNever && p != linksOwner && p != linksAlways {
 		settings.Fail("followSymlinks", fmt.Sprintf("%q is not one of owner, always, never", p))

@@ -264,6 +264,6 @@ func changed(c topologies.Component, texts map[string]string, drop ...string) to
 	for name, text := range texts {
 		values[name] = topologies.Value{Text: text}
 	}
-	c.Settings = topologies.NewSettings(c.Kind, c.Settings.Name(), values)
+	c.Settings = c.Settings.WithValues(values)
 	return c
 }

@@ -92,7 +92,7 @@ func (p *Policy) placeState(agent string, c *topologies.Component) {
 		if property, ok := c.Kind.Property(name); ok && property.Type == kinds.Path && !c.Settings.Has(name) {
 			values := c.Settings.Values()
 			values[name] = topologies.Value{Text: filepath.Join(p.Dir, "positions", agent+"."+c.Name)}
-			c.Settings = topologies.NewSettings(c.Kind, c.Settings.Name(), values)
+			c.Settings = c.Settings.WithValues(values)
 		}
 	}
 }
