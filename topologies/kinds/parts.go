@@ -224,9 +224,13 @@ var deserializers = []*Kind{
 		StandIn: StandIn{Keep: MultilinePreset},
 		Meaning: "Makes an event of each line.",
 		Properties: slices.Concat([]Property{
-			{Name: "maxLineLength", Type: Int, Unit: "characters", Default: "2048", Min: 1, Max: maxInt, Meaning: "The longest line; a longer one becomes several events."},
+			{Name: "maxLineLength", Type: Int, Unit: "characters", Default: longestLine, Min: 1, Max: maxInt,
+				Flume:   &FlumeDefault{"2048", "split a line at 2,048 characters"},
+				Meaning: "The longest line; a longer one becomes several events."},
 			{Name: "outputCharset", Type: Charset, Default: "UTF-8", Meaning: "The character set of the bodies."},
-			dropBOM,
+			{Name: "dropBOM", Type: Bool, Default: "true", Support: Noted, Note: "sluice only",
+				Flume:   &FlumeDefault{"false", "leave a byte order mark in a file's first event"},
+				Meaning: "Whether a byte order mark at the start of a file is dropped."},
 		}, multiline),
 	},
 	{

@@ -29,7 +29,9 @@ var sources = []*Kind{
 		Properties: with(sourceCommon,
 			Property{Name: "bind", Type: String, Required: true, Meaning: "The host name or address to listen on."},
 			Property{Name: "port", Type: Int, Required: true, Min: 0, Max: maxPort, Meaning: "The port to listen on; 0 takes a free one."},
-			Property{Name: "max-line-length", Type: Int, Unit: "characters", Default: "512", Min: 1, Max: maxInt, Meaning: "The longest line, its newline included; a longer one ends the connection."},
+			Property{Name: "max-line-length", Type: Int, Unit: "characters", Default: longestLine, Min: 1, Max: maxInt,
+				Flume:   &FlumeDefault{"512", "end a connection at a line of 512 characters"},
+				Meaning: "The longest line, its newline included; a longer one ends the connection."},
 			Property{Name: "ack-every-event", Type: Bool, Default: "true", Meaning: "Whether each line is answered with OK or FAILED."},
 			Property{Name: "encoding", Type: Charset, Default: "utf-8", Meaning: "The character set of the lines; bodies are UTF-8."},
 		),
@@ -97,7 +99,7 @@ var sources = []*Kind{
 			Property{Name: "batchSize", Type: Int, Unit: "events", Default: "100", Min: 1, Max: maxInt, Meaning: "Maximum events per batch."},
 			Property{Name: "consumeOrder", Type: Enum, Values: []string{"oldest", "youngest", "random"}, Default: "oldest", Meaning: "The order in which files are read."},
 			Property{Name: "pollDelay", Type: Duration, Unit: "ms", Default: "500", Min: 1, Max: maxLong, Meaning: "How often the directory is polled; a remote one by default every 10,000 ms."},
-			Property{Name: "quietPeriod", Type: Duration, Unit: "ms", Default: "30000", Min: 0, Max: maxLong, Meaning: "How long a file has to be unchanged before it is read, where sluice cannot tell whether it still has a writer; 0 trusts that files arrive complete.", Support: Noted, Note: "sluice only"},
+			Property{Name: "quietPeriod", Type: Duration, Unit: "ms", Default: "30000", Min: 0, Max: maxLong, Meaning: "How long a file has to be unchanged before it is read, where sluice cannot tell whether it still has a writer. One that ends within a line waits 20 times as long, but at most 10 minutes more; 0 trusts that files arrive complete.", Support: Noted, Note: "sluice only"},
 			followSymlinks,
 			Property{Name: "recursiveDirectorySearch", Type: Bool, Default: "false", Meaning: "Whether files in subdirectories are read too."},
 			Property{Name: "maxBackoff", Type: Duration, Unit: "ms", Default: "4000", Min: 0, Max: maxLong, Meaning: "Flume's longest wait for a full channel before the next try.", Support: Ignored, Note: "The source continues as soon as the channel has room."},
@@ -170,7 +172,7 @@ var sources = []*Kind{
 		Meaning:   "Listens on a TCP port for syslog messages, one a line.",
 		Note:      "Octet counting (RFC 6587) is understood as well.",
 		Properties: with(with(syslogCommon, serverTLS...),
-			Property{Name: "eventSize", Type: Int, Unit: "bytes", Default: "2500", Min: 10, Max: maxInt, Meaning: "The longest message; a longer one is split into several events, the first marked Incomplete."},
+			eventSize,
 			splitAtNul,
 		),
 	},
@@ -180,6 +182,7 @@ var sources = []*Kind{
 		StandIn:       StandIn{Name: "syslog multiport client", Set: "host ports charset.port.*", Keep: syslogNames + "portHeader", Drop: tlsNames},
 		Aliases:       []string{"org.apache.flume.source.syslog.MultiportSyslogTCPSource"},
 		Meaning:       "Listens on several TCP ports for syslog messages, one a line.",
+		Note:          "Octet counting (RFC 6587) is understood as well.",
 		BatchProperty: "batchSize",
 		Properties: with(with(with(sourceCommon, serverTLS...), syslogFields...),
 			Property{Name: "host", Type: String, Meaning: "The host name or address to listen on; without it all addresses."},
@@ -187,7 +190,7 @@ var sources = []*Kind{
 			Property{Name: "portHeader", Type: String, Meaning: "The name of a header for the port that a message came to."},
 			Property{Name: "charset.default", Type: Charset, Default: "UTF-8", Meaning: "The character set of messages."},
 			Property{Name: "charset.port.<port>", Type: Charset, Meaning: "The character set of one port's messages."},
-			Property{Name: "eventSize", Type: Int, Unit: "bytes", Default: "2500", Min: 10, Max: maxInt, Meaning: "The longest message; a longer one is split into several events, the first marked Incomplete."},
+			eventSize,
 			splitAtNul,
 			Property{Name: "batchSize", Type: Int, Unit: "events", Default: "100", Min: 1, Max: maxInt, Meaning: "Maximum events per batch.", Support: Noted, Note: "Messages that arrive together form one batch, up to 1000 events."},
 			Property{Name: "readBufferSize", Type: Int, Unit: "bytes", Default: "1024", Min: 1, Max: maxInt, Meaning: "The size of the buffer for a connection.", Support: Ignored, Note: "The buffer grows as needed."},
@@ -200,7 +203,7 @@ var sources = []*Kind{
 		Abilities: Listens,
 		StandIn:   StandIn{Name: "netcat UDP client", Set: "bind port", Keep: "remoteAddressHeader"},
 		Aliases:   []string{"org.apache.flume.source.netcat.NetcatUdpSource"},
-		Meaning:   "Makes an event of each UDP datagram, up to its first end of line.",
+		Meaning:   "Makes an event of each UDP datagram.",
 		Properties: with(sourceCommon,
 			Property{Name: "bind", Type: String, Meaning: "The host name or address to listen on; without it all addresses."},
 			Property{Name: "port", Type: Int, Required: true, Min: 0, Max: maxPort, Meaning: "The port to listen on; 0 takes a free one."},
@@ -229,6 +232,18 @@ var sources = []*Kind{
 		),
 	},
 }
+
+// longestLine is the default limit on a line, 64 MiB. Buffers grow towards it only as lines do.
+const longestLine = "67108864"
+
+var eventSize = Property{Name: "eventSize", Type: Int, Unit: "bytes", Default: longestLine, Min: 10, Max: maxInt,
+	Flume:   &FlumeDefault{"2500", "split a message at 2,500 bytes"},
+	Meaning: "The longest message; a longer one is split into several events, the first marked Incomplete."}
+
+var splitAtNul = Property{Name: "splitAtNul", Type: Enum, Values: []string{"auto", "true", "false"}, Default: "auto",
+	Flume:   &FlumeDefault{"false", "run messages together that end in a NUL byte"},
+	Support: Noted, Note: "sluice only",
+	Meaning: "Whether a NUL byte ends a message too, as Python's SysLogHandler and some devices send them. With auto it does unless the message goes on after it."}
 
 // syslogFields are what every syslog source does with a message and its sender.
 var syslogFields = []Property{

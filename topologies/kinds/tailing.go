@@ -48,9 +48,6 @@ func sluiceOnly(properties ...Property) []Property {
 	return properties
 }
 
-var splitAtNul = Property{Name: "splitAtNul", Type: Bool, Default: "false", Support: Noted, Note: "sluice only",
-	Meaning: "Whether a NUL byte ends a message too, as Python's SysLogHandler and some devices send them."}
-
 var followSymlinks = Property{Name: "followSymlinks", Type: Enum, Values: []string{"owner", "always", "never"}, Default: "owner",
 	Flume:   &FlumeDefault{"always", "follow a symbolic link whose owner does not own its target"},
 	Support: Noted, Note: "sluice only",

@@ -323,8 +323,11 @@ func propertySchema(p *kinds.Property) object {
 					values = append(values, s)
 				}
 			}
-			if v == "null" {
+			switch v {
+			case "null":
 				values = append(values, nil)
+			case "true", "false":
+				values = append(values, v == "true")
 			}
 		}
 		out["anyOf"] = []any{object{"enum": values}, reference}
