@@ -52,7 +52,7 @@ func countOf(v Value) int {
 }
 
 // Pinned is the channel because of which the agent cannot leave the node that
-// it has run on, or whose sink keeps it there; false where it can.
+// it has run on, or whose sink or source keeps it there; false where it can.
 func (a *Agent) Pinned() (channel string, pinned bool) {
 	for _, c := range a.Channels {
 		if c.Kind.Has(kinds.PinsAgent) {
@@ -64,7 +64,24 @@ func (a *Agent) Pinned() (channel string, pinned bool) {
 			return s.Channels[0], true
 		}
 	}
+	for i := range a.Sources {
+		if s := &a.Sources[i]; s.readsRemoteDir() && !s.consumesRemoteFiles() && len(s.Channels) > 0 {
+			return s.Channels[0], true // another node has no checkpoints, and would read all files again
+		}
+	}
 	return "", false
+}
+
+// readsRemoteDir says that c is a source whose files every node sees.
+func (c *Component) readsRemoteDir() bool {
+	return c.Kind != nil && c.Kind.Name == "spooldir" && strings.Contains(c.Settings.String("spoolDir"), "://")
+}
+
+// consumesRemoteFiles says that the directory itself tells which files such a source has read.
+func (c *Component) consumesRemoteFiles() bool {
+	s := c.Settings
+	renames := s.Has("trackingPolicy") && strings.EqualFold(s.String("trackingPolicy"), "rename")
+	return renames || strings.EqualFold(s.String("deletePolicy"), "immediate")
 }
 
 // Scaled are numbers of instances that somebody has asked for since the topology
@@ -162,6 +179,7 @@ func (v *validator) placement(a *Agent) {
 	if countOf(a.Instances) > 1 && (text == placeEvery || pinned || edge) {
 		v.atValue("SL0157", Error, a.Instances, "agent %q: %d instances need placement any, not %s", a.Name, countOf(a.Instances), text)
 	}
+	v.remoteDirReadOnce(a)
 	taken := map[string]bool{}
 	for _, c := range a.Sinks {
 		taken[c.Name] = true
@@ -184,6 +202,23 @@ func (v *validator) placement(a *Agent) {
 			if name := instanceName(c.Name, number); taken[name] {
 				v.atValue("SL0157", Error, c.Instances, "%s: instance %d would be named %s, which another sink already is", who, number, name)
 			}
+		}
+	}
+}
+
+// remoteDirReadOnce refuses copies of an agent that would each deliver the same files.
+func (v *validator) remoteDirReadOnce(a *Agent) {
+	at := a.Instances
+	switch placed := a.Placed(); {
+	case placed.Every:
+		at = a.Placement
+	case placed.Instances == 1:
+		return
+	}
+	for i := range a.Sources {
+		if s := &a.Sources[i]; s.readsRemoteDir() {
+			v.atValue("SL0157", Error, at, "agent %q: each of its instances would deliver the files of source %q", a.Name, s.Name).
+				Hint = "run one instance; to share the work, give several agents each its own spoolDir or includePattern"
 		}
 	}
 }

@@ -37,6 +37,35 @@ func TestAFileChannelKeepsItsAgentWhereItIs(t *testing.T) {
 	}
 }
 
+func TestAnAgentStaysWithTheCheckpointsOfARemoteDirectory(t *testing.T) {
+	for _, c := range []struct {
+		dir, deletePolicy string
+		pinned            bool
+	}{{"s3a://logs/in", "never", true}, {"s3a://logs/in", "immediate", false}, {"/in", "never", false}} {
+		top := agent(map[string]string{"type": "spooldir", "spoolDir": c.dir, "deletePolicy": c.deletePolicy}, map[string]string{"type": "memory"}, map[string]string{"type": "null"})
+		if _, pinned := top.Agents[0].Pinned(); pinned != c.pinned {
+			t.Errorf("%+v: pinned %v", c, pinned)
+		}
+	}
+}
+
+func TestCopiesOfAnAgentMayNotReadOneRemoteDirectory(t *testing.T) {
+	for _, c := range []struct {
+		placement, instances string
+		refused              bool
+	}{{"every", "", true}, {"any", "2", true}, {"any", "1", false}} {
+		top := agent(map[string]string{"type": "spooldir", "spoolDir": "s3a://logs/in"}, map[string]string{"type": "memory"}, map[string]string{"type": "null"})
+		top.Agents[0].Placement, top.Agents[0].Instances = value(c.placement), value(c.instances)
+		refused := false
+		for _, f := range topologies.Validate(top) {
+			refused = refused || f.Code == "SL0157"
+		}
+		if refused != c.refused {
+			t.Errorf("%+v: refused %v", c, refused)
+		}
+	}
+}
+
 // names are the sinks of the first agent.
 func names(top *topologies.Topology) string {
 	var out []string
