@@ -6,12 +6,13 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
+	"github.com/sluicehq/sluice/actors/source/internal/writers"
 )
 
 // DenyLeases is as if files had another owner. It returns what undoes that.
 func DenyLeases() (undo func()) {
-	probeLease = func(*os.File) writers { return writersUnknown }
-	return func() { probeLease = leaseWriters }
+	probeLease = func(*os.File) writers.State { return writers.Unknown }
+	return func() { probeLease = writers.Probe }
 }
 
 // DeleteAfter sets how long files of unknown writers are kept. It returns what undoes that.

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/deserializer"
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
+	"github.com/sluicehq/sluice/actors/source/internal/writers"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -208,9 +209,9 @@ func (s *spooldir) complete(f *spoolFile) error {
 	}
 	defer func() { _ = file.Close() }()
 	w := s.writersOf(f, file)
-	f.unknown = w == writersUnknown && s.quiet > 0
+	f.unknown = w == writers.Unknown && s.quiet > 0
 	switch {
-	case s.usesMarkers(), w == writersOpen, s.delete && f.unknown && time.Since(f.mtime) < deleteAfter, !s.delete && s.isCompleted(f.rel):
+	case s.usesMarkers(), w == writers.Open, s.delete && f.unknown && time.Since(f.mtime) < deleteAfter, !s.delete && s.isCompleted(f.rel):
 		// It stays where it is, and a later listing finds what is added.
 		return s.writeReceipt(f, f.rel, file)
 	case s.delete:
@@ -238,7 +239,7 @@ func (s *spooldir) rename(f *spoolFile, file *os.File, to string) error {
 	}
 	f.movedTo = to
 	s.dropReceipt(f.rel)
-	open := probeLease(file) == writersOpen
+	open := probeLease(file) == writers.Open
 	info, _, err := s.links.stat(s.root, to)
 	if err == nil && (open || !f.is(info)) {
 		return deserializer.ErrChanged

@@ -97,7 +97,7 @@ func (s *spooldir) inPlace() error {
 }
 
 func (s *spooldir) listDir(dir string) error {
-	s.watch.add(filepath.Join(s.dir, dir))
+	s.watch.Add(filepath.Join(s.dir, dir))
 	d, err := s.root.Open(dir)
 	if err != nil {
 		return err

@@ -20,6 +20,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/internal/deserializer"
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
 	"github.com/sluicehq/sluice/actors/source/internal/wait"
+	"github.com/sluicehq/sluice/actors/source/internal/writers"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -61,7 +62,7 @@ type spooldir struct {
 	wrote     *fileio.OwnWrites
 	root      *os.Root
 	list      spoolList
-	watch     *writerWatch
+	watch     *writers.Watch
 	backlog   backlog
 
 	tracker        fileio.Presence
@@ -228,8 +229,8 @@ func (s *spooldir) Run(ctx context.Context, out api.Out) error {
 	if err := s.prepare(); err != nil {
 		return err
 	}
-	s.watch = newWriterWatch(s.wanted)
-	defer s.watch.close()
+	s.watch = writers.NewWatch(s.wanted)
+	defer s.watch.Close()
 	defer wait.Background(ctx, s.watchBacklog)()
 	stop, done := make(chan struct{}), make(chan struct{})
 	keeping, cancel := context.WithCancel(ctx)

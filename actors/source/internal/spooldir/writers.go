@@ -5,35 +5,27 @@ import (
 	"os"
 	"path/filepath"
 	"time"
-)
 
-// writers is what is known of the processes that write a file.
-type writers int
-
-const (
-	writersUnknown writers = iota
-	writersNone
-	writersOpen
-	writersCreated // by an open that has not written yet, or by a hard link
+	"github.com/sluicehq/sluice/actors/source/internal/writers"
 )
 
 // probeLease is replaced by tests, for file systems and users that get no lease.
-var probeLease = leaseWriters
+var probeLease = writers.Probe
 
 // errNotReady says that a file is left for a later listing.
 var errNotReady = errors.New("file is still being written")
 
 // writersOf says whether somebody has f, which is open as file, open for writing.
-func (s *spooldir) writersOf(f *spoolFile, file *os.File) writers {
+func (s *spooldir) writersOf(f *spoolFile, file *os.File) writers.State {
 	w := probeLease(file)
-	if w == writersUnknown && !f.link { // the directory's events say nothing of a link's target
-		w = s.watch.of(filepath.Join(s.dir, f.rel))
+	if w == writers.Unknown && !f.link { // the directory's events say nothing of a link's target
+		w = s.watch.Of(filepath.Join(s.dir, f.rel))
 	}
 	switch {
-	case w == writersCreated && f.size == 0:
-		return writersOpen
-	case w == writersCreated:
-		return writersUnknown
+	case w == writers.Created && f.size == 0:
+		return writers.Open
+	case w == writers.Created:
+		return writers.Unknown
 	}
 	return w
 }
@@ -42,9 +34,9 @@ func (s *spooldir) writersOf(f *spoolFile, file *os.File) writers {
 // one and has changed within the quiet period.
 func (s *spooldir) awaitWriters(f *spoolFile, file *os.File) error {
 	switch s.writersOf(f, file) {
-	case writersNone:
+	case writers.None:
 		return nil
-	case writersOpen:
+	case writers.Open:
 		if time.Since(f.mtime) > time.Minute {
 			s.once("open "+f.stream, "file is open for writing; waiting until it is closed", "file", f.rel)
 		}

@@ -1,4 +1,4 @@
-package spooldir
+package writers
 
 import (
 	"bytes"
@@ -11,21 +11,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// leaseWriters asks the kernel whether a process has f open for writing: a read lease
+// Probe asks the kernel whether a process has f open for writing: a read lease
 // is refused then. It needs the file's owner or CAP_LEASE.
-func leaseWriters(f *os.File) writers {
+func Probe(f *os.File) State {
 	var fs unix.Statfs_t
 	if unix.Fstatfs(int(f.Fd()), &fs) != nil || remoteFileSystems[uint32(fs.Type)] {
-		return writersUnknown
+		return Unknown
 	}
 	switch _, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_RDLCK); {
 	case err == nil:
 		_, _ = unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_UNLCK) // closing f releases it too
-		return writersNone
+		return None
 	case errors.Is(err, unix.EAGAIN):
-		return writersOpen
+		return Open
 	}
-	return writersUnknown
+	return Unknown
 }
 
 // remoteFileSystems have writers that this kernel does not see. NFS and SMB also refuse
@@ -39,31 +39,31 @@ var remoteFileSystems = map[uint32]bool{
 	0x47504653: true, // GPFS
 }
 
-// writerWatch learns from inotify which files were written and not closed since. It
+// Watch learns from inotify which files were written and not closed since. It
 // needs only read permission, but knows nothing from before it began. (fsnotify does
 // not report closes.)
-type writerWatch struct {
+type Watch struct {
 	mu     sync.Mutex
 	fd     int // -1: the kernel refused, or it is closed
 	dirs   map[int32]string
-	files  map[string]writers // by path
+	files  map[string]State // by path
 	wanted func(name string) bool
 	buf    []byte
 	// openCookie is of the last rename of a file that was open.
 	openCookie uint32
 }
 
-// newWriterWatch remembers closed files only if their name is wanted.
-func newWriterWatch(wanted func(name string) bool) *writerWatch {
+// NewWatch remembers closed files only if their name is wanted.
+func NewWatch(wanted func(name string) bool) *Watch {
 	fd, err := unix.InotifyInit1(unix.IN_NONBLOCK | unix.IN_CLOEXEC)
 	if err != nil {
 		fd = -1
 	}
-	return &writerWatch{fd: fd, dirs: map[int32]string{}, files: map[string]writers{}, wanted: wanted, buf: make([]byte, 64<<10)}
+	return &Watch{fd: fd, dirs: map[int32]string{}, files: map[string]State{}, wanted: wanted, buf: make([]byte, 64<<10)}
 }
 
-// add watches dir. If it cannot, the writers of its files stay unknown.
-func (w *writerWatch) add(dir string) {
+// Add watches dir. If it cannot, the writers of its files stay unknown.
+func (w *Watch) Add(dir string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.drain()
@@ -76,15 +76,16 @@ func (w *writerWatch) add(dir string) {
 	}
 }
 
-// of is what is known of the writers of the file at path.
-func (w *writerWatch) of(path string) writers {
+// Of is what is known of the writers of the file at path.
+func (w *Watch) Of(path string) State {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.drain()
 	return w.files[path]
 }
 
-func (w *writerWatch) close() {
+// Close ends the watch.
+func (w *Watch) Close() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.drain()
@@ -94,7 +95,7 @@ func (w *writerWatch) close() {
 	}
 }
 
-func (w *writerWatch) drain() {
+func (w *Watch) drain() {
 	for w.fd >= 0 {
 		n, err := unix.Read(w.fd, w.buf)
 		if err != nil || n == 0 {
@@ -109,7 +110,7 @@ func (w *writerWatch) drain() {
 	}
 }
 
-func (w *writerWatch) note(wd int32, mask, cookie uint32, name string) {
+func (w *Watch) note(wd int32, mask, cookie uint32, name string) {
 	path := filepath.Join(w.dirs[wd], name)
 	switch {
 	case mask&unix.IN_Q_OVERFLOW != 0:
@@ -118,13 +119,13 @@ func (w *writerWatch) note(wd int32, mask, cookie uint32, name string) {
 		delete(w.dirs, wd)
 	case mask&unix.IN_ISDIR != 0:
 	case mask&unix.IN_MODIFY != 0, mask&unix.IN_MOVED_TO != 0 && cookie == w.openCookie:
-		w.files[path] = writersOpen
+		w.files[path] = Open
 	case mask&unix.IN_CREATE != 0:
-		w.files[path] = writersCreated
+		w.files[path] = Created
 	case mask&(unix.IN_CLOSE_WRITE|unix.IN_MOVED_TO) != 0 && w.wanted(name):
-		w.files[path] = writersNone
+		w.files[path] = None
 	default:
-		if mask&unix.IN_MOVED_FROM != 0 && w.files[path] == writersOpen {
+		if mask&unix.IN_MOVED_FROM != 0 && w.files[path] == Open {
 			w.openCookie = cookie
 		}
 		delete(w.files, path)

@@ -1,0 +1,16 @@
+//go:build !linux
+
+package writers
+
+import "os"
+
+func Probe(*os.File) State { return Unknown }
+
+// Watch knows nothing where there is no inotify.
+type Watch struct{}
+
+func NewWatch(func(string) bool) *Watch { return &Watch{} }
+
+func (*Watch) Add(string)      {}
+func (*Watch) Of(string) State { return Unknown }
+func (*Watch) Close()          {}
