@@ -132,7 +132,7 @@ func TestComponentsHaveTheDefaultsOfFlumesClient(t *testing.T) {
 		"first assignor":       {consumer.OptValue(kgo.Balancers).([]kgo.GroupBalancer)[0].ProtocolName(), "range"},
 		"request.timeout.ms":   {producer.OptValue(kgo.RequestTimeoutOverhead), 30 * time.Second},
 		"compression.type":     {producer.OptValue(kgo.ProducerBatchCompression).([]kgo.CompressionCodec)[0], kgo.NoCompression()},
-		"idempotence is off":   {producer.OptValue(kgo.DisableIdempotentWrite), true},
+		"idempotence is on":    {producer.OptValue(kgo.DisableIdempotentWrite), false},
 	} {
 		if c.got != c.want {
 			t.Errorf("%s: %v, want %v", name, c.got, c.want)

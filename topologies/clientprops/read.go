@@ -40,6 +40,8 @@ type Client struct {
 	tls           *tls.Config // if encrypted
 	authenticated bool        // by SASL
 	inFlight      int         // requests of a producer to a broker; 0: not set
+
+	idempotentByDefault bool
 }
 
 // LookAgain is how soon a client asks again who leads a partition. franz-go's own
@@ -198,6 +200,8 @@ func (c *Client) finish(side Side) (wrong []mistake) {
 	case c.inFlight > inFlightIdempotent:
 		wrong = append(wrong, mistake{Setting{Name: "max.in.flight.requests.per.connection"},
 			fmt.Sprintf("%d: an idempotent producer allows at most 5", c.inFlight)})
+	default:
+		c.idempotentByDefault = idempotent == "" && c.TransactionalID == ""
 	}
 	if c.values["linger.ms"] == "" {
 		// What Kafka's own producer does since 4.0 waits 5 ms; before, none.

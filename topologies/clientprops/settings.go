@@ -2,6 +2,7 @@ package clientprops
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/sluicehq/sluice/topologies"
@@ -10,7 +11,7 @@ import (
 // flumeDefaults are the defaults of Flume 1.11's client, kafka-clients 2.7.2, where
 // franz-go's differ.
 var flumeDefaults = map[Side][]string{
-	Producer: {"compression.type=none", "enable.idempotence=false", "delivery.timeout.ms=120000", "max.block.ms=60000"},
+	Producer: {"compression.type=none", "delivery.timeout.ms=120000", "max.block.ms=60000"},
 	Consumer: {"fetch.max.wait.ms=500", "max.poll.interval.ms=300000"},
 	"":       {"request.timeout.ms=30000", "connections.max.idle.ms=540000", "retry.backoff.ms=100", "reconnect.backoff.max.ms=1000"},
 }
@@ -29,12 +30,33 @@ func defaults(side Side, s topologies.Settings, prefix string) (settings []Setti
 	if side == Consumer && given("group.protocol") != "consumer" {
 		lines = append(lines, classicGroupDefaults...)
 	}
-	if given("transactional.id") != "" {
-		lines = append(lines, "enable.idempotence=true")
+	if level := s.String(prefix + "isolation.level"); side == Consumer && level != "" {
+		lines = append(lines, "isolation.level="+level)
+	}
+	// Where the default is true it stays unset, and so yields to what excludes idempotence.
+	if side == Producer && given("transactional.id") == "" && s.String(prefix+"enable.idempotence") == "false" {
+		lines = append(lines, "enable.idempotence=false")
 	}
 	for _, line := range lines {
 		name, value, _ := strings.Cut(line, "=")
 		settings = append(settings, Setting{Name: name, Value: value})
+	}
+	return settings
+}
+
+// withoutIdempotenceIfExcluded turns idempotence off, unless it is asked for, where retries or
+// the requests in flight exclude it. Kafka's producer does the same; finish sees to acks.
+func withoutIdempotenceIfExcluded(settings []Setting) []Setting {
+	values := map[string]string{}
+	for _, s := range settings {
+		values[s.Name] = strings.TrimSpace(s.Value)
+	}
+	if _, given := values["enable.idempotence"]; given || values["transactional.id"] != "" {
+		return settings
+	}
+	inFlight, _ := strconv.Atoi(values["max.in.flight.requests.per.connection"]) // read reports a bad number
+	if inFlight > inFlightIdempotent || values["retries"] == "0" {
+		return append(settings, Setting{Name: "enable.idempotence", Value: "false"})
 	}
 	return settings
 }
@@ -53,7 +75,7 @@ func Of(side Side, s topologies.Settings, prefix string, standard ...Setting) (*
 		}
 		settings = append(settings, Setting{Name: name, Value: v.Text, Pos: v.Pos})
 	}
-	c, wrong := read(side, settings)
+	c, wrong := read(side, withoutIdempotenceIfExcluded(settings))
 	c.Remarks = append(c.Remarks, overridden...)
 	for _, w := range wrong {
 		name := prefix + w.Name

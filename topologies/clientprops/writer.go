@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"log/slog"
 	"math"
 	"math/bits"
 	"sync"
@@ -32,7 +33,9 @@ type Writer struct {
 	// records, and what is refused is not tried again.
 	Client *kgo.Client
 
-	options       []kgo.Opt
+	// Log, if set, hears when the writer goes on without idempotence.
+	Log *slog.Logger
+
 	transactional bool
 	batch         int           // bytes: a larger record travels alone
 	small         int           // what batch is for a topic that refused one
@@ -43,6 +46,8 @@ type Writer struct {
 	progress      progress
 
 	mu       sync.Mutex
+	options  []kgo.Opt
+	optional bool                // idempotence is on only by default
 	narrowed map[string]int      // by topic that refused a batch: what batch is there
 	clients  map[int]*kgo.Client // by the bound of their batches; made when first needed
 	closed   bool
@@ -51,6 +56,7 @@ type Writer struct {
 // Writer makes a writer of a producer's settings.
 func (c *Client) Writer() (*Writer, error) {
 	w := &Writer{transactional: c.TransactionalID != "", narrowed: map[string]int{}, clients: map[int]*kgo.Client{}}
+	w.optional = c.idempotentByDefault
 	w.small = max(batchLeast, c.bytes("batch.size", batchSmall))
 	w.batch = max(batchMax, w.small)
 	w.record = max(batchLeast, c.bytes("max.request.size", max(recordStandard, w.batch)))
@@ -173,7 +179,7 @@ func (d *delivery) write(records []*kgo.Record) {
 			d.stop(err)
 			break
 		}
-		if !d.produce(client, now) {
+		if !d.produce(client, now) && !d.recoverIdempotence(client, now) {
 			d.retry(d.refused(d.recoverTopics(client, now), bound))
 		}
 		records = later

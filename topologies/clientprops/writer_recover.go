@@ -78,6 +78,42 @@ func (d *delivery) recoverTopics(client *kgo.Client, records []*kgo.Record) (res
 	return rest
 }
 
+// refusesIdempotence reports whether err is what a cluster answers that takes records, but not from
+// an idempotent producer: before Kafka 2.8 that needs an ACL of its own, and the record format of 0.11.
+func refusesIdempotence(err error) bool {
+	return errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, kerr.UnsupportedForMessageFormat) || errors.Is(err, kerr.UnsupportedVersion)
+}
+
+// recoverIdempotence writes the failed ones of records again without idempotence, if the cluster has
+// refused that and nobody has asked for it. It reports whether it did.
+func (d *delivery) recoverIdempotence(client *kgo.Client, records []*kgo.Record) bool {
+	at := slices.IndexFunc(records, func(r *kgo.Record) bool { return refusesIdempotence(d.failed[r]) })
+	if at < 0 || d.transactional {
+		return false
+	}
+	fellBack := d.fallBack(d.failed[records[at]])
+	d.retire(client) // it would repeat the refusal for ever, also once the ACL is granted
+	if fellBack {
+		d.write(slices.DeleteFunc(slices.Clone(records), func(r *kgo.Record) bool { return d.failed[r] == nil }))
+	}
+	return fellBack
+}
+
+// fallBack makes later clients without idempotence, and reports whether that is a change.
+func (w *Writer) fallBack(why error) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.optional {
+		return false
+	}
+	w.optional = false
+	w.options = append(w.options, kgo.DisableIdempotentWrite())
+	if w.Log != nil {
+		w.Log.Warn("the cluster refuses an idempotent producer, so a retry can repeat records until the next start; grant IdempotentWrite on the cluster", "err", why)
+	}
+	return true
+}
+
 // retire stops using client: franz-go never adopts the new ID of a recreated topic.
 // Purging the topic instead would restart its sequence numbers under the same producer
 // ID, and if the topic is the old one after all, a broker could drop new batches as duplicates.

@@ -9,6 +9,20 @@ func bootstrap(old ...string) Property {
 	return Property{Name: "kafka.bootstrap.servers", Type: String, Old: old, Meaning: "Bootstrap servers, as comma-separated host:port.", Support: Noted, Note: hereServe}
 }
 
+var kafkaIsolation = Property{
+	Name: "kafka.consumer.isolation.level", Type: String, Default: "read_committed",
+	Flume:   &FlumeDefault{Value: "read_uncommitted", Would: "deliver the records of aborted transactions"},
+	Meaning: "Whether records of open and aborted transactions are left out: read_committed or read_uncommitted.",
+}
+
+var kafkaIdempotence = Property{
+	Name: "kafka.producer.enable.idempotence", Type: String, Default: "true",
+	Flume:   &FlumeDefault{Value: "false", Would: "write a batch twice when its acknowledgement is lost"},
+	Meaning: "Whether the broker drops the producer's retries of a batch that it has. The default yields to settings and brokers that exclude it.",
+}
+
+const groupDefault = " In a flume.conf the default is flume; each YAML pipeline has its own."
+
 // kafkaTarget says which topic and partition an event goes to.
 var kafkaTarget = []Property{
 	{Name: "defaultPartitionId", Type: Int, Min: 0, Max: maxInt, Meaning: "The partition of events that name none; without it the key decides."},
@@ -31,7 +45,8 @@ var kafkaSource = &Kind{
 		bootstrap(),
 		Property{Name: "kafka.topics", Type: String, Old: []string{"topic"}, Meaning: "Comma-separated topics to read."},
 		Property{Name: "kafka.topics.regex", Type: Regex, Meaning: "A pattern for the topics to read; it overrides kafka.topics."},
-		Property{Name: "kafka.consumer.group.id", Type: String, Old: []string{"groupId"}, Default: "flume", Meaning: "The consumer group."},
+		Property{Name: "kafka.consumer.group.id", Type: String, Old: []string{"groupId"}, Default: "flume", Meaning: "The consumer group." + groupDefault},
+		kafkaIsolation,
 		Property{Name: "batchSize", Type: Int, Unit: "events", Default: "1000", Min: 1, Max: maxInt, Meaning: "Maximum events per batch."},
 		Property{Name: "batchDurationMillis", Type: Duration, Unit: "ms", Default: "1000", Min: 0, Max: maxInt, Meaning: "The longest that a partial batch waits for more records.", Support: Noted, Note: "The first batches after a quiet spell wait less."},
 		Property{Name: "useFlumeEventFormat", Type: Bool, Default: "false", Meaning: "Whether values are Flume events in Avro encoding."},
@@ -63,15 +78,17 @@ var kafkaSink = &Kind{
 	Properties: with(sinkCommon, with(kafkaTarget,
 		bootstrap("brokerList"),
 		Property{Name: "kafka.topic", Type: String, Old: []string{"topic"}, Default: "default-flume-topic", Meaning: "The topic; it may hold escapes such as %{header}."},
-		Property{Name: "allowTopicOverride", Type: Bool, Default: "true", Meaning: "Whether a header may name another topic."},
+		Property{Name: "allowTopicOverride", Type: Bool, Default: "true", Meaning: "Whether a header may name another topic.", Support: Noted, Note: "The header in which a kafka source or topic channel names its own topic counts only if this property is set, or kafka.topic is not."},
 		Property{Name: "topicHeader", Type: String, Default: "topic", Meaning: "The header that names an event's topic."},
-		Property{Name: "timestampHeader", Type: String, Meaning: "The header that holds an event's time in ms."},
+		Property{Name: "timestampHeader", Type: String, Meaning: "The header that holds an event's time in ms. Without it, a record that was read from a topic keeps its timestamp."},
 		Property{Name: "header.<header>", Type: String, Meaning: "The Kafka header that this event header becomes."},
 		Property{Name: "useFlumeEventFormat", Type: Bool, Default: "false", Meaning: "Whether values are Flume events in Avro encoding, with all headers."},
 		Property{Name: "flumeBatchSize", Type: Int, Old: []string{"batchSize", "kafka.flumeBatchSize"}, Unit: "events", Default: "100", Min: 1, Max: maxInt, Meaning: "Maximum events per commit; batches are larger where delivery is exactly once."},
 		Property{Name: "kafka.flumeBatchSize", Type: Int, Unit: "events", Min: 1, Max: maxInt, Meaning: "Another spelling of flumeBatchSize.", Support: Noted, Note: "The user guide prints it so, and Flume ignores it; sluice takes it."},
 		codecWait,
-		Property{Name: "kafka.producer.acks", Type: String, Old: []string{"requiredAcks"}, Default: "1", Meaning: "Required acknowledgements: all, 1 or 0."},
+		Property{Name: "kafka.producer.acks", Type: String, Old: []string{"requiredAcks"}, Default: "all", Meaning: "Required acknowledgements: all, 1 or 0.",
+			Flume: &FlumeDefault{Value: "1", Would: "lose acknowledged events when a partition's leader fails"}},
+		kafkaIdempotence,
 		Property{Name: "kafka.producer.*", Type: String, Meaning: "A setting of Kafka's producer."},
 		Property{Name: "brokerList", Type: String, Meaning: "The old name of kafka.bootstrap.servers.", Support: Noted, Note: oldName},
 		Property{Name: "topic", Type: String, Meaning: "The old name of kafka.topic.", Support: Noted, Note: oldName},
@@ -94,7 +111,9 @@ var kafkaChannel = &Kind{
 	Properties: with(channelCommon, with(kafkaTarget,
 		Property{Name: "kafka.bootstrap.servers", Type: String, Old: []string{"brokerList"}, Meaning: "Bootstrap servers, as comma-separated host:port."},
 		Property{Name: "kafka.topic", Type: String, Old: []string{"topic"}, Default: "flume-channel", Meaning: "The topic."},
-		Property{Name: "kafka.consumer.group.id", Type: String, Old: []string{"groupId"}, Default: "flume", Meaning: "The consumer group of the channel's sinks."},
+		Property{Name: "kafka.consumer.group.id", Type: String, Old: []string{"groupId"}, Default: "flume", Meaning: "The consumer group of the channel's sinks." + groupDefault},
+		kafkaIsolation,
+		kafkaIdempotence,
 		Property{Name: "parseAsFlumeEvent", Type: Bool, Default: "true", Meaning: "Whether values are Flume events in Avro encoding; false is the body alone, without headers."},
 		Property{Name: "kafka.pollTimeout", Type: Duration, Unit: "ms", Old: []string{"pollTimeout"}, Default: "500", Min: 0, Max: maxLong, Meaning: "How long a take waits for events.", Support: Ignored, Note: "Sinks are woken when events come."},
 		Property{Name: "kafka.producer.*", Type: String, Meaning: "A setting of Kafka's producer; acks defaults to all."},

@@ -36,6 +36,9 @@ func New(settings topologies.Settings, env api.Env) (api.Sink, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !env.Compat {
+		settings = jvm.WithSafeKafkaDefaults(settings)
+	}
 	if config.Name == sparkSink && !settings.Has(jvm.TimeoutProperty) {
 		config.Timeout = 0
 	}

@@ -30,6 +30,9 @@ func New(settings topologies.Settings, env api.Env) (api.Source, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !env.Compat {
+		settings = jvm.WithSafeKafkaDefaults(settings)
+	}
 	if !settings.Has(jvm.TimeoutProperty) {
 		config.Timeout = defaultTimeout
 	}
