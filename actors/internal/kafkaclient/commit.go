@@ -1,11 +1,11 @@
 package kafkaclient
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -85,11 +85,7 @@ func (m *committer) load() (text []byte, found bool, err error) {
 	if m.file == "" {
 		return nil, false, nil
 	}
-	text, err = os.ReadFile(m.file)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, false, nil
-	}
-	return text, err == nil, err
+	return fileState{path: m.file}.Load()
 }
 
 func (m *committer) wakeUp() { task.Notify(m.wake) }
@@ -164,6 +160,19 @@ func (m *committer) confirmedHere(partition Partition) bool {
 	defer m.mu.Unlock()
 	c := m.get(partition)
 	return c.Before != none && c.Cluster == m.cluster
+}
+
+// partitions lists those of which this member has left an offset in the group and cluster in use.
+func (m *committer) partitions() (list []Partition) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for name, c := range m.commits {
+		partition, ok := ParsePartition(name)
+		if ok && c.Now != none && cmp.Or(c.Group, m.group) == m.group && cmp.Or(c.Cluster, m.cluster) == m.cluster {
+			list = append(list, partition)
+		}
+	}
+	return list
 }
 
 // observe notes the group's offset, and reports whether it is as this member left it.

@@ -26,6 +26,7 @@ type Config struct {
 	Topics  []string
 	// Match, if set, selects the topics instead. One goroutine calls it.
 	Match      func(topic string) bool
+	Pattern    string // what Match stands for
 	AutoCreate bool   // allow.auto.create.topics
 	Reset      string // auto.offset.reset
 	Log        *slog.Logger
@@ -41,6 +42,10 @@ type Config struct {
 	CommitLog string
 	// State serves a member without a CommitLog, to remember its place in a link's copies. It may be nil.
 	State State
+	// FirstStart keeps where "latest" was when this reader first ran. It may be nil.
+	FirstStart State
+	// Compat applies "latest" anew at each start, as Flume does.
+	Compat bool
 
 	Buffer Buffer // may be nil
 
@@ -60,7 +65,7 @@ type Config struct {
 // State is a value that outlives a restart.
 type State interface {
 	Load() (value []byte, found bool, err error)
-	// Save takes value over, and does not block. A crash can leave an earlier value.
+	// Save takes value over. A crash can leave an earlier value.
 	Save(value []byte)
 }
 

@@ -76,8 +76,8 @@ func TestARecordFromTheFutureMakesLatestSkipNothing(t *testing.T) {
 	})
 }
 
-func TestAnOffsetBelowTheLogStartFollowsAutoOffsetReset(t *testing.T) {
-	for reset, want := range map[string]string{"earliest": "c d", "latest": "", "none": ""} {
+func TestAnOffsetBelowTheLogStartResumesThere(t *testing.T) {
+	for reset, want := range map[string]string{"earliest": "c d", "latest": "c d", "latest in Flume": "", "none": ""} {
 		scenario(t, func(t *testing.T, c *cluster) {
 			c.produce("t", 0, "a b c d")
 			c.admin(func(admin *kadm.Client) error {
@@ -86,7 +86,10 @@ func TestAnOffsetBelowTheLogStartFollowsAutoOffsetReset(t *testing.T) {
 				return admin.CommitAllOffsets(t.Context(), "g", offsets)
 			})
 			c.must(c.DeleteRecords("t", 0, 2))
-			m := c.join(c.config("auto.offset.reset=" + reset))
+			setting, compat := strings.CutSuffix(reset, " in Flume")
+			config := c.config("auto.offset.reset=" + setting)
+			config.Compat = compat
+			m := c.join(config)
 			m.wants(want)
 			if reset == "none" {
 				wantProblem(t, m.Problem(), "offset 1 is out of range")
@@ -94,7 +97,7 @@ func TestAnOffsetBelowTheLogStartFollowsAutoOffsetReset(t *testing.T) {
 			}
 			c.produce("t", 0, "e")
 			m.wants("e")
-			if want := map[string]string{"earliest": "offsets 1 to 1 of t/0", "latest": "offsets 1 to 3 of t/0"}[reset]; !strings.Contains(m.Skipped(), want) {
+			if want := map[bool]string{false: "offsets 1 to 1 of t/0", true: "offsets 1 to 3 of t/0"}[compat]; !strings.Contains(m.Skipped(), want) {
 				t.Errorf("with %s it reports %q, want %q", reset, m.Skipped(), want)
 			}
 		})
@@ -362,10 +365,7 @@ func TestWhatHappensToTheGroupOfAStoppedMember(t *testing.T) {
 				m := c.join(config)
 				m.wants("a b")
 				m.stop()
-				c.admin(func(admin *kadm.Client) error {
-					_, err := admin.DeleteGroup(t.Context(), "g")
-					return err
-				})
+				c.deleteGroup()
 				c.Close()
 				advance(test.stop)
 				c.start()

@@ -97,20 +97,23 @@ func (c *Consumer) reset(ctx context.Context, client *kgo.Client, topic string, 
 }
 
 // resetOffset applies auto.offset.reset to a partition whose log begins at start. Unlike
-// in Java, "latest" does not skip what was written while this member was reading.
+// in Java, "latest" skips no record that was written after the position.
 func (c *Consumer) resetOffset(ctx context.Context, partition Partition, p progress, start int64) (int64, error) {
 	switch {
 	case c.cfg.Reset == "none":
 		return 0, errors.New("auto.offset.reset is none; move the group's offset or change the setting")
-	case c.cfg.Reset != "latest", p.next.Offset < start && (p.consumed || p.next.Offset <= 0):
+	case c.cfg.Reset != "latest", p.next.Offset < start && (!c.cfg.Compat || p.consumed || p.next.Offset <= 0):
 		return start, nil
+	}
+	origin, existed := c.subscription.origin[partition]
+	if !c.cfg.Compat && !p.consumed && origin.Offset != p.next.Offset {
+		return start, nil // nothing tells since when the log has other records than those that were read
 	}
 	ends, err := c.monitor.listEnds(ctx, partition.Topic)
 	end, err := listed(ends, err, partition)
 	if err != nil {
 		return 0, err
 	}
-	origin, existed := c.subscription.origin[partition]
 	if existed && !p.consumed && !origin.replacedBy(p.next) && origin.Offset != p.next.Offset && start <= origin.Offset && origin.Offset <= end {
 		return origin.Offset, nil // the group's offset was out of range from the start
 	}

@@ -83,9 +83,9 @@ func (c *Consumer) resume(ctx context.Context, offsets map[string]map[int32]kgo.
 	return offsets, nil
 }
 
-// lacksOffset reports whether the group has no offset for a partition that has a checkpoint.
+// lacksOffset reports whether the group has no offset for a partition that an earlier run has read.
 func (c *Consumer) lacksOffset(offsets map[string]map[int32]kgo.Offset) bool {
-	for partition := range c.cfg.Checkpoints {
+	for _, partition := range slices.AppendSeq(c.commits.partitions(), maps.Keys(c.cfg.Checkpoints)) {
 		if fetched, assigned := offsets[partition.Topic][partition.Index]; assigned && fetched.EpochOffset().Offset < 0 {
 			return true
 		}
@@ -168,21 +168,27 @@ func (c *Consumer) resumePartition(partition Partition, group Position, topic to
 			c.cfg.Log.Info("the group has no offset; starting as auto.offset.reset says",
 				"group", c.cfg.Group, "partition", partition.String(), "auto.offset.reset", c.cfg.Reset)
 		}
-		return c.firstOffset(partition, group, known)
+		// An operator deletes a group to skip what it has not read.
+		deleted := change == offsetDeleted || change == offsetMoved && !mayHaveExpired && (known || c.subscription.hadAtFirst(partition, group))
+		return c.firstOffset(partition, group, known, deleted)
 	}
 	return p.next.start(), true
 }
 
 // firstOffset applies auto.offset.reset to a partition without a committed offset. c.mu is held.
-func (c *Consumer) firstOffset(partition Partition, group Position, known bool) (kgo.Offset, bool) {
+func (c *Consumer) firstOffset(partition Partition, group Position, known, deleted bool) (kgo.Offset, bool) {
 	p := c.progress(partition)
 	if offset, ok := c.oldOffsets[partition]; ok && !known {
 		delete(c.oldOffsets, partition)
 		c.jump(partition, group.at(offset, none))
 		return p.next.start(), true
 	}
-	origin, existed := c.subscription.origin[partition]
-	switch existed = existed && !origin.replacedBy(group); {
+	origins := c.subscription.first
+	if deleted {
+		origins = c.subscription.origin
+	}
+	origin, existed := origins[partition]
+	switch existed = existed && origin.sameLog(group); {
 	case c.cfg.Reset == "none":
 		c.health.failForGood(partition, errNoOffset)
 		return kgo.Offset{}, false

@@ -73,6 +73,11 @@ func (p Position) replacedBy(now Position) bool {
 	return differ(p.TopicID, now.TopicID) || p.Incarnation.ReplacedBy(now.Incarnation)
 }
 
+// sameLog reports whether p's offset can mean the same record in the log of now.
+func (p Position) sameLog(now Position) bool {
+	return !p.replacedBy(now) && (p.Copy == now.Copy || p.Copy == 0 || now.Copy == 0)
+}
+
 // differ reports whether two topic IDs are known to be of different topics.
 func differ(a, b [16]byte) bool { return a != b && a != [16]byte{} && b != [16]byte{} }
 

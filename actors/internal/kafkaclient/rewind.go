@@ -65,6 +65,7 @@ type clusterOffsets struct {
 	firsts, ends   kadm.ListedOffsets
 	histories      map[string]scaling.History
 	mayHaveExpired bool
+	first          map[Partition]Position // see subscription.first; nil without a position
 }
 
 // listOffsets has in firsts the first record of each partition that is not older than since.
@@ -105,6 +106,7 @@ func (c *Consumer) listOffsets(ctx context.Context, since time.Time) (now cluste
 		return now, err
 	}
 	now.mayHaveExpired = c.commits.enter(now.id) >= c.monitor.offsetRetention(ctx, now.brokers)
+	now.first = c.earlierStart(now.id, now.group)
 	return now, nil
 }
 
@@ -127,6 +129,9 @@ func (c *Consumer) positionAtStart(partition Partition, now clusterOffsets, high
 		return group, group
 	case c.cfg.Reset == "earliest", recreated && change != otherCluster && change != otherGroup:
 		return 0, 0
+	case now.first != nil && change != offsetDeleted:
+		at := max(0, now.first[partition].Offset)
+		return at, at
 	}
 	return end, end
 }

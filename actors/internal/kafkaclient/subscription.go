@@ -21,13 +21,16 @@ const matchEvery = 30 * time.Second
 
 // subscription is what a Consumer knows of its topics.
 type subscription struct {
-	known chan struct{} // closed when topics and origin are first set
+	known chan struct{} // closed when topics, origin and first are set
 	// topics are the subscribed ones that exist, or for named topics, existed.
 	topics map[string]topicInfo
-	// origin is what "latest" means: the end of every partition when the cluster first
-	// answered. Records written since, and so all of a later partition, are delivered
-	// however long it takes to be assigned them. It does not change once set.
+	// origin is, with "latest", the end of every partition when the cluster first answered
+	// in this run. It does not change once set.
 	origin map[Partition]Position
+	// first is what "latest" means: the origin of the run in which the reader had no position yet.
+	// Records written since, and so all of a partition that it lacks, are delivered however
+	// long it takes to be assigned them. It does not change once set.
+	first  map[Partition]Position
 	client *kgo.Client // nil between clients
 	stale  bool        // client has to be replaced
 
@@ -62,10 +65,10 @@ func (c *Consumer) probe(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	first := c.subscription.origin == nil
+	first := c.subscription.first == nil
 	if first {
 		cluster = c.awaitNewTopics(ctx, cluster, false)
-		if c.subscription.origin, err = c.findOrigin(ctx, cluster.topics); err != nil {
+		if err := c.begin(ctx, cluster); err != nil {
 			return err
 		}
 	}

@@ -2,16 +2,11 @@ package kafkaclient
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
 var startRetry = backoff.Policy{Min: 200 * time.Millisecond, Max: 10 * time.Second}
@@ -47,9 +42,9 @@ func (c *Consumer) migrateOffsets(ctx context.Context) error {
 		return nil
 	}
 	topic := c.cfg.Topics[0]
-	committed, err := kadm.NewClient(c.monitor.client).FetchOffsets(ctx, c.cfg.Group)
-	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return fmt.Errorf("cannot read the offsets of group %s: %w", c.cfg.Group, clientprops.Explain(err))
+	committed, err := c.groupOffsets(ctx)
+	if err != nil {
+		return err
 	}
 	for _, o := range committed[topic] {
 		if o.At >= 0 {
