@@ -1,45 +1,169 @@
 package topologies
 
 import (
+	"fmt"
 	"net"
 	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/sluicehq/sluice/internal/pipeline/topicpattern"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
-// kafkaLoops warns of a Kafka sink that obeys the header in which a Kafka source names the topic
-// that it reads. It is silent where an interceptor may change that header.
+// ownServer is the host by which an agent names the cluster that it runs on.
+const ownServer = "this-node:"
+
+// kafkaInput is a component that reads topics of the cluster that a sink writes to.
+type kafkaInput struct {
+	*Component
+	topics []string // that it reads; with a pattern, examples
+	reads  func(topic string) bool
+	header string // in which its events name their topic when they reach the sink; "" if they may not
+	// steered says that an interceptor or selector may keep an event from the sink, or send it elsewhere.
+	steered bool
+}
+
+// CheckKafkaLoops finds the loops that Validate cannot: own says which bootstrap servers are those
+// of the cluster that runs a.
+func CheckKafkaLoops(a *Agent, own func(servers string) bool) error {
+	v := &validator{a: a}
+	for i := range a.Sinks {
+		if sink := &a.Sinks[i]; sink.Kind != nil && sink.Kind.Name == "kafka" {
+			v.kafkaLoopsIn(a, sink, own)
+		}
+	}
+	for _, f := range v.faults {
+		if f.Severity == Error {
+			return fmt.Errorf("%s: %s; %s", f.Code, f.Message, f.Hint)
+		}
+	}
+	return nil
+}
+
+// kafkaLoops refuses a Kafka sink that writes into its own input. It only warns where something
+// may break the loop, and under --compat flume.
 func (v *validator) kafkaLoops(a *Agent, sink *Component) {
+	v.kafkaLoopsIn(a, sink, func(servers string) bool { return strings.Contains(servers, ownServer) })
+}
+
+func (v *validator) kafkaLoopsIn(a *Agent, sink *Component, own func(servers string) bool) {
+	s := sink.Settings
+	for _, in := range kafkaInputs(a, sink, own) {
+		// As in the sink, which ignores a reader's header unless one of these holds.
+		mirrors := s.Has("allowTopicOverride") || s.Written("kafka.topic") == "" || a.Compat && in.Kind.Name != "topic"
+		obeyed := mirrors && in.header != "" && s.Bool("allowTopicOverride") && s.String("topicHeader") == in.header
+		target := func(topic string) string {
+			if obeyed {
+				return topic
+			}
+			return strings.ReplaceAll(strings.TrimSpace(s.String("kafka.topic")), "%{"+in.header+"}", topic)
+		}
+		loops := func(topic string) bool { return in.reads(target(topic)) && in.reads(target(target(topic))) }
+		if !slices.ContainsFunc(in.topics, loops) {
+			continue
+		}
+		severity := Error
+		if in.steered || a.Compat {
+			severity = Warning
+		}
+		f := v.add("SL0342", severity, sink.place(s.Written("kafka.topic")), 0,
+			"events loop: sink %q writes them back into what %s %q reads", sink.Name, in.Kind.Category, in.Name)
+		f.Hint = "give the sink a kafka.topic that is not read"
+		if obeyed {
+			f.Hint += ", and allowTopicOverride = false"
+		}
+		f.Flume = "loop too"
+		f.Related = []Related{{Pos: in.place("type"), Text: "the " + string(in.Kind.Category)}}
+	}
+}
+
+// kafkaInputs lists what brings sink records of the cluster that it writes to.
+func kafkaInputs(a *Agent, sink *Component, own func(servers string) bool) (inputs []kafkaInput) {
 	if len(sink.Channels) == 0 {
-		return
+		return nil
 	}
 	channel, ok := a.Channel(sink.Channels[0])
-	if !ok || channel.Kind.Has(kinds.KafkaClient) && !channel.Settings.Bool("parseAsFlumeEvent") {
-		return // such a channel keeps no headers
+	if !ok || channel.Kind == nil {
+		return nil
+	}
+	isKafka := channel.Kind.Has(kinds.KafkaClient)
+	isOwn := func(c *Component) bool { return own(c.Settings.String("kafka.bootstrap.servers")) }
+	sameCluster := func(c *Component) bool { return shareServer(c, sink) || isOwn(c) && isOwn(sink) }
+	switch topic := strings.TrimSpace(channel.Settings.String("topic")); {
+	case isKafka && sameCluster(channel):
+		inputs = append(inputs, readsTopics(channel, commaList(channel.Settings.String("kafka.topic"))))
+	case channel.Kind.Name == "topic" && isOwn(sink):
+		in := readsTopics(channel, []string{topic})
+		if topicpattern.Is(topic) {
+			in = readsPattern(channel, topic)
+		}
+		in.header = "topic"
+		inputs = append(inputs, in)
 	}
 	for i := range a.Sources {
 		source := &a.Sources[i]
-		if source.Kind == nil || source.Kind.Name != "kafka" || !slices.Contains(source.Channels, channel.Name) {
+		if source.Kind == nil || source.Kind.Name != "kafka" || !slices.Contains(source.Channels, channel.Name) || !sameCluster(source) {
 			continue
 		}
-		header := source.Settings.String("topicHeader")
-		obeyed := sink.Settings.Bool("allowTopicOverride") && sink.Settings.String("topicHeader") == header
-		expanded := strings.TrimSpace(sink.Settings.String("kafka.topic")) == "%{"+header+"}"
-		if !obeyed && !expanded || !shareServer(source, sink) || !topicHeaderReaches(source, header, channel.Name) {
-			continue
+		in, reaches := sourceInput(source, channel.Name)
+		if isKafka && !channel.Settings.Bool("parseAsFlumeEvent") {
+			in.header = "" // such a channel keeps no event headers
 		}
-		f := v.add("SL0342", Warning, sink.place(sink.Settings.Written("kafka.topic")), 0,
-			"events loop: sink %q writes them back to the topic that source %q reads, which the header %q names", sink.Name, source.Name, header)
-		f.Hint = "set allowTopicOverride = false on the sink, or setTopicHeader = false on the source"
-		if expanded {
-			f.Hint = "give the sink another kafka.topic, and allowTopicOverride = false"
+		if reaches {
+			inputs = append(inputs, in)
 		}
-		f.Flume = "loop too"
-		f.Related = []Related{{Pos: source.place("type"), Text: "the source"}}
 	}
+	return inputs
 }
+
+func readsTopics(c *Component, topics []string) kafkaInput {
+	return kafkaInput{Component: c, topics: topics, reads: func(topic string) bool { return slices.Contains(topics, topic) }}
+}
+
+// readsPattern finds no loop with a pattern that only Java understands.
+func readsPattern(c *Component, pattern string) kafkaInput {
+	whole, err := regexp.Compile("^(?:" + pattern + ")$")
+	start, startErr := regexp.Compile(strings.TrimPrefix(pattern, "^"))
+	if err != nil || startErr != nil {
+		return readsTopics(c, nil)
+	}
+	prefix, _ := start.LiteralPrefix()
+	reads := func(topic string) bool { return !strings.Contains(topic, "%") && whole.MatchString(topic) }
+	return kafkaInput{Component: c, topics: []string{prefix + "a", prefix + "1", prefix}, reads: reads}
+}
+
+// sourceInput describes a Kafka source, and reports whether its events can get into channel.
+func sourceInput(source *Component, channel string) (in kafkaInput, reaches bool) {
+	s := source.Settings
+	in = readsTopics(source, commaList(s.String("kafka.topics")))
+	if pattern := s.String("kafka.topics.regex"); pattern != "" {
+		in = readsPattern(source, pattern)
+	}
+	header := s.String("topicHeader")
+	named := s.Bool("setTopicHeader") && !s.Has("header."+header)
+	in.steered = !named && (s.Has("interceptors") || len(s.Keys("header.")) > 0 || s.Bool("useFlumeEventFormat"))
+	for _, part := range Parts(source.Kind, s.Values()) {
+		own := NewSettings(part.Kind, part.Name, part.Values)
+		switch {
+		case part.Property.Category == kinds.Interceptor && mayChangeHeader(own, header):
+			named, in.steered = false, true
+		case part.Property.Category == kinds.Interceptor:
+			in.steered = in.steered || !slices.Contains(stampers, part.Kind.Name)
+		case part.Kind != nil && part.Kind.Name == "multiplexing" && !maySelect(source, own, header, channel):
+			return in, false
+		case part.Property.Category == kinds.Selector:
+			in.steered = in.steered || part.Kind == nil || part.Kind.Name != "replicating"
+		}
+	}
+	if named {
+		in.header = header
+	}
+	return in, true
+}
+
+// stampers are the interceptors that drop no event.
+var stampers = []string{"static", "timestamp", "host", "uuid", "remove_header"}
 
 func shareServer(a, b *Component) bool {
 	servers := bootstrapServers(a)
@@ -61,23 +185,6 @@ func bootstrapServers(c *Component) (servers []string) {
 }
 
 func commaList(text string) []string { return strings.Fields(strings.ReplaceAll(text, ",", " ")) }
-
-// topicHeaderReaches reports whether events get into channel with their topic in header.
-func topicHeaderReaches(source *Component, header, channel string) bool {
-	if !source.Settings.Bool("setTopicHeader") || source.Settings.Has("header."+header) {
-		return false
-	}
-	for _, part := range Parts(source.Kind, source.Settings.Values()) {
-		s := NewSettings(part.Kind, part.Name, part.Values)
-		switch {
-		case part.Property.Category == kinds.Interceptor && mayChangeHeader(s, header):
-			return false
-		case part.Kind != nil && part.Kind.Name == "multiplexing" && !maySelect(source, s, header, channel):
-			return false
-		}
-	}
-	return true
-}
 
 // mayChangeHeader reports whether an interceptor may replace or remove a header that is set.
 func mayChangeHeader(s Settings, header string) bool {

@@ -209,14 +209,17 @@ where the agent runs, too, the agent starts, is not ready, and retries the
 component until it exists. sluice health says why.`,
 
 	"SL0342": `
-A Kafka sink writes events back to the topic that a Kafka source read them from.
+A Kafka sink writes events back into the topics that they were read from.
 
-The source names that topic in the header "topic", and the sink prefers this header
-to its own kafka.topic. So each event is read and written again without end, and none
-reaches kafka.topic. Flume does the same. Set allowTopicOverride = false on the sink,
-or setTopicHeader = false on the source. A static interceptor replaces the header only
-with preserveExisting = false. The warning needs a bootstrap server that both name; a
-loop through two different addresses of one cluster is only logged once events flow.`,
+Each event would be read and written again without end. Give the sink a kafka.topic
+that the source or channel does not read, also not by a pattern. The header "topic",
+in which the reader names its input, overrides kafka.topic if allowTopicOverride is
+set to true, if kafka.topic is missing, or under --compat flume.
+
+It is only a warning under --compat flume, and where an interceptor or a selector may
+break the loop. A node also refuses a loop through any addresses of its own cluster.
+For another cluster, the reader and the sink must name a common bootstrap server;
+otherwise the sink only logs a warning once events flow.`,
 
 	"SL0350": `
 A component cannot use its remote target.

@@ -186,6 +186,11 @@ func (g *Agent) change(ctx context.Context, wanted *topologies.Agent) error {
 	if err := check(wanted); err != nil {
 		return err
 	}
+	if g.env.Topics != nil {
+		if err := topologies.CheckKafkaLoops(wanted, g.env.Topics.Here); err != nil {
+			return err
+		}
+	}
 	old := g.Definition()
 	next, removed := g.withRemoved(old, wanted)
 	if next.StateName() != g.StateName() {

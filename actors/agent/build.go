@@ -60,6 +60,7 @@ func (g *Agent) channelSpecs(next *topologies.Agent, fate map[string]topologies.
 			continue
 		}
 		spec := g.newChannelSpec(c.Name, c.Identity)
+		spec.Compat = next.Compat
 		spec.RecordFields = func() []string { return g.fields.Load().channels[c.Name] }
 		spec.TapIn, spec.TapOut = g.tapPoint(kinds.Channel, c, tap.In), g.tapPoint(kinds.Channel, c, tap.Out)
 		if err := channelMaker(c.Kind)(g, c, spec); err != nil {
@@ -259,8 +260,8 @@ func readsAgain(s topologies.Settings, compat bool) bool {
 	case "seq":
 		return !compat // there it begins at 0
 	case "kafka":
-		// Else a group that has committed nothing yet goes on at the end.
-		return s.String("kafka.consumer.auto.offset.reset") == "earliest"
+		// With latest, a Flume whose group has committed nothing yet goes on at the end.
+		return !compat || s.String("kafka.consumer.auto.offset.reset") == "earliest"
 	}
 	return false
 }

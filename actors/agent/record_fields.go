@@ -16,35 +16,66 @@ type fieldsWanted struct{ sources, channels map[string][]string }
 func fieldsWantedIn(a *topologies.Agent) *fieldsWanted {
 	w := &fieldsWanted{map[string][]string{}, map[string][]string{}}
 	for _, c := range a.Sinks {
-		columns, _ := c.Settings.Value("serializer.recordColumns")
-		is := func(name, value string) bool {
-			v, _ := c.Settings.Value(name)
-			return strings.EqualFold(strings.TrimSpace(v.Text), value)
-		}
-		var names []string
-		if is("documentId", "key") {
-			names = append(names, "key")
-		}
-		if is("serializer", "body") || is("serializer.input", "registry") { // the topic says which context a schema id is of
-			names = append(names, "topic")
-		}
 		for _, from := range c.Channels {
-			if columns.Text != "" || c.Kind.Has(kinds.NeedsTopic) {
-				w.channels[from] = recordfield.Names
-			} else {
-				w.channels[from] = slices.Concat(w.channels[from], names)
-			}
+			channel, ok := a.Channel(from)
+			asFlume := a.Compat && ok && channel.Kind.Name != "topic" // Flume has no such channel
+			w.channels[from] = slices.Concat(w.channels[from], fieldsWantedBy(&c, asFlume))
 		}
 	}
-	var fed []string
 	for _, c := range a.Sources {
 		for _, to := range c.Channels {
 			w.sources[c.Name] = slices.Concat(w.sources[c.Name], w.channels[to])
+			if channel, ok := a.Channel(to); ok && isKafka(channel) && !a.Compat {
+				w.sources[c.Name] = append(w.sources[c.Name], recordfield.Relay)
+			}
 		}
-		fed = append(fed, c.Channels...)
 	}
-	for _, name := range fed { // such a channel only carries the events of its sources
-		delete(w.channels, name)
+	for name, wanted := range w.channels {
+		w.channels[name] = wantedOfChannel(a, name, wanted)
 	}
 	return w
+}
+
+// fieldsWantedBy returns what a sink needs of the records that its events were.
+func fieldsWantedBy(sink *topologies.Component, asFlume bool) (names []string) {
+	text := func(name string) string {
+		v, _ := sink.Settings.Value(name)
+		return strings.ToLower(strings.TrimSpace(v.Text))
+	}
+	if text("documentId") == "key" {
+		names = append(names, "key")
+	}
+	if text("serializer") == "body" || text("serializer.input") == "registry" { // the topic says which context a schema id is of
+		names = append(names, "topic")
+	}
+	if text("serializer.recordColumns") != "" || sink.Kind.Has(kinds.NeedsTopic) {
+		names = slices.Clone(recordfield.Names)
+	}
+	if text("tombstones") == "delete" || text("serializer.tombstones") == "row" {
+		names = append(names, recordfield.Tombstones)
+	}
+	// The agent behind an avro or thrift sink may write to Kafka.
+	if !asFlume && slices.Contains([]string{"kafka", "avro", "thrift"}, sink.Kind.Name) {
+		names = append(names, recordfield.Relay)
+	}
+	return names
+}
+
+// wantedOfChannel is what a channel must add to the records that it reads. One that has sources only
+// carries their events, so its records matter only where they stand for those of a kafka source.
+func wantedOfChannel(a *topologies.Agent, name string, wanted []string) []string {
+	fed, fedRecords := false, false
+	for i := range a.Sources {
+		if source := &a.Sources[i]; slices.Contains(source.Channels, name) {
+			fed = true
+			fedRecords = fedRecords || isKafka(source)
+		}
+	}
+	switch {
+	case !fed:
+		return wanted
+	case fedRecords && slices.Contains(wanted, recordfield.Relay):
+		return []string{recordfield.Relay}
+	}
+	return nil
 }

@@ -8,11 +8,13 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
+	"github.com/sluicehq/sluice/actors/internal/recordfield"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -139,6 +141,7 @@ func (k *Remote) writer(ctx context.Context) (*clientprops.Writer, error) {
 		return k.producer, nil
 	}
 	if w, err = client.Writer(); err == nil {
+		w.Log = k.log
 		k.producer = w
 	}
 	return w, err
@@ -182,11 +185,24 @@ func (k *Remote) record(s *record.Slab, i int) (*kgo.Record, error) {
 	}
 	if k.flume {
 		r.Value = s.AppendFlumeEvent(nil, i)
-	} else {
-		r.Value = slices.Clone(s.Body(i))
+		return r, nil
+	}
+	r.Value, r.Headers = RecordOf(s, i)
+	if ms, ok := recordfield.Timestamp(s, i); ok {
+		r.Timestamp = time.UnixMilli(ms)
 	}
 	return r, nil
 }
+
+// RecordOf returns copies of the value of event i, and of the headers of the Kafka record that it
+// was made of, if any. The value is nil only for a tombstone.
+func RecordOf(s *record.Slab, i int) (value []byte, headers []kgo.RecordHeader) {
+	var restorer recordfield.Restorer
+	return slices.Clone(recordfield.Value(s, i)), recordfield.CloneHeaders(restorer.AppendHeaders(nil, s, i))
+}
+
+// DescribesRecord reports whether sluice has added an event header to keep a part of a Kafka record.
+func DescribesRecord(header string) bool { return recordfield.IsAdded(header) }
 
 // take has the topic read from now on.
 func (k *Remote) take() { k.want.Do(func() { close(k.wanted) }) }

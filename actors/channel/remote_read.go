@@ -23,6 +23,7 @@ type remoteReader struct {
 	consumer *kafkaclient.Consumer
 	to       Ref
 	asker    *ask.Asker
+	carrier  recordfield.Carrier
 	bad      bool // it was told of a value that is no Flume event
 }
 
@@ -40,8 +41,10 @@ func (k *Remote) read(ctx context.Context, to Ref) {
 	defer r.asker.Close()
 	config := k.consuming
 	if k.own == nil && to.spec.Store != nil {
-		config.State = readState{to.spec, k.log}
+		config.State = readState{to.spec, keyRead, k.log}
+		config.FirstStart = readState{to.spec, keyFirstStart, k.log}
 	}
+	config.Compat = to.spec.Compat
 	r.consumer = kafkaclient.NewConsumer(config)
 	var deleting task.Group
 	defer deleting.Wait()
@@ -65,16 +68,20 @@ func (k *Remote) read(ctx context.Context, to Ref) {
 // readState is the kafkaclient.State of a Kafka channel.
 type readState struct {
 	spec *Spec
+	key  string
 	log  *slog.Logger
 }
 
-const keyRead = "read"
+const (
+	keyRead       = "read"
+	keyFirstStart = "first"
+)
 
-func (s readState) Load() ([]byte, bool, error) { return s.spec.Store.Get(s.spec.key(keyRead)) }
+func (s readState) Load() ([]byte, bool, error) { return s.spec.Store.Get(s.spec.key(s.key)) }
 
 func (s readState) Save(value []byte) {
 	s.spec.Store.Submit(&persistence.Write{
-		Sets: []persistence.KV{{Key: s.spec.key(keyRead), Value: value}},
+		Sets: []persistence.KV{{Key: s.spec.key(s.key), Value: value}},
 		Done: func(err error) {
 			if err != nil { // the next commit tries again
 				s.log.Debug("cannot store the channel's place in its topic", "err", err)
@@ -137,12 +144,12 @@ func (r *remoteReader) arrive(ctx context.Context, b kafkaclient.Batch) error {
 	}
 	slab := record.NewSlab(size)
 	slab.SetTime(time.Now().UnixMilli())
-	var fields []string
+	var needs recordfield.Needs
 	if r.own == nil {
-		fields = recordfield.Wanted(r.to.spec.RecordFields).Names()
+		needs = recordfield.Wanted(r.to.spec.RecordFields).Needs()
 	}
 	for _, x := range b.Records {
-		r.add(slab, x, fields)
+		r.add(slab, x, needs)
 	}
 	bytes := room(slab)
 	// Giving up on one batch and going on with the next would commit past it.
@@ -161,12 +168,13 @@ func (r *remoteReader) arrive(ctx context.Context, b kafkaclient.Batch) error {
 
 // add makes an event of x as Flume's channel reads it. What is no Flume event
 // is kept as it is: nothing is lost.
-func (r *remoteReader) add(slab *record.Slab, x *kgo.Record, fields []string) {
+func (r *remoteReader) add(slab *record.Slab, x *kgo.Record, needs recordfield.Needs) {
 	i, err := slab.Len(), error(nil)
 	if r.flume {
 		i, err = slab.AddFlumeEvent(x.Value)
 	}
-	if !r.flume || err != nil {
+	raw := !r.flume || err != nil
+	if raw {
 		i = slab.Len()
 		slab.Append(x.Value)
 	}
@@ -176,11 +184,14 @@ func (r *remoteReader) add(slab *record.Slab, x *kgo.Record, fields []string) {
 			"topic", x.Topic, "partition", x.Partition, "offset", x.Offset, "err", err)
 	}
 	var own []kgo.RecordHeader
-	if len(fields) > 0 {
+	if len(needs.Fields) > 0 {
 		own = recordfield.Collisions(slab, i)
 	}
 	if x.Key != nil {
 		slab.SetHeader(i, "key", x.Key)
 	}
-	recordfield.Preserve(slab, i, fields, x, own)
+	recordfield.Preserve(slab, i, needs.Fields, x, own)
+	if raw { // a Flume event brings what it has of an earlier record
+		r.carrier.Carry(slab, i, x, needs)
+	}
 }

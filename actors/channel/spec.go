@@ -58,6 +58,8 @@ type Spec struct {
 	memoryQueue *channelstate.Queue
 	memoryMarks fifo.List[markAt]
 
+	// Compat is true where Flume's unsafe defaults are wanted.
+	Compat bool
 	// RecordFields names the fields of Kafka records that sinks must tell from headers. It may be nil.
 	RecordFields func() []string
 	// AgentIdentity and Identity say where the state of a renamed channel is.

@@ -24,13 +24,23 @@ const (
 
 // AppendFlumeEvent appends record i of s as a Flume event.
 func (s *Slab) AppendFlumeEvent(dst []byte, i int) []byte {
+	return s.AppendFlumeEventWithout(dst, i, nil)
+}
+
+// AppendFlumeEventWithout leaves out the headers for which omit, unless it is nil, is true.
+func (s *Slab) AppendFlumeEventWithout(dst []byte, i int, omit func(header string) bool) []byte {
 	n := 0
-	for range s.Headers(i) {
-		n++
+	for k := range s.Headers(i) {
+		if omit == nil || !omit(k) {
+			n++
+		}
 	}
 	if n > 0 {
 		dst = binary.AppendVarint(dst, int64(n))
 		for k, v := range s.Headers(i) {
+			if omit != nil && omit(k) {
+				continue
+			}
 			dst = append(binary.AppendVarint(dst, int64(len(k))), k...)
 			dst = append(binary.AppendVarint(dst, int64(len(v))), v...)
 		}

@@ -27,15 +27,39 @@ const (
 // Names are those of all fields.
 var Names = []string{"key", "topic", "partition", "offset", "timestamp"}
 
-// Wanted returns the Names that a reader's sinks need just now. It may be nil.
+// What sinks can want of a record beside its Names.
+const (
+	Tombstones = "tombstones" // to know a null value
+	Relay      = "relay"      // to write the record again as it was
+)
+
+// Wanted returns what a reader's sinks need just now: Names, Tombstones and Relay. It may be nil.
 type Wanted func() []string
 
-// Names calls w.
-func (w Wanted) Names() []string {
+// Needs is what a reader must add to its events.
+type Needs struct {
+	Fields     []string // for Preserve
+	Tombstones bool     // true with Relay
+	Relay      bool
+}
+
+// Needs calls w.
+func (w Wanted) Needs() (needs Needs) {
 	if w == nil {
-		return nil
+		return needs
 	}
-	return w()
+	for _, name := range w() {
+		switch name {
+		case Relay:
+			needs.Relay = true
+			needs.Tombstones = true
+		case Tombstones:
+			needs.Tombstones = true
+		default:
+			needs.Fields = append(needs.Fields, name)
+		}
+	}
+	return needs
 }
 
 // Preserve makes Get and Headers exact for the named fields of event i, which is complete

@@ -37,6 +37,7 @@ type fetcher struct {
 	waiting  []*kgo.Record
 	peeked   int // of waiting, in the last Batch
 	polls    polls
+	carrier  recordfield.Carrier
 	// The watcher sets these too.
 	replaceable atomic.Bool // a topic has scale=ordered, or is a link's copy
 	skipping    atomic.Bool // a partition has offsets.skip
@@ -95,8 +96,10 @@ func (s *Session) Peek(b *Batch, limit int) {
 	defer slab.Release()
 	slab.SetTime(time.Now().UnixMilli())
 	slab.SetCommon("topic", []byte(s.waiting[0].Topic))
+	needs := s.reader.cfg.Fields.Needs()
 	for i, r := range s.waiting[:s.peeked] {
-		addEvent(slab, r, &s.reader.cfg)
+		addEvent(slab, r, &s.reader.cfg, needs)
+		s.carrier.Carry(slab, i, r, needs)
 		if i == 0 || r.Partition != s.waiting[i-1].Partition || r.Offset != s.waiting[i-1].Offset+1 {
 			slab.Retain()
 			b.Views, b.Places = append(b.Views, record.View{Slab: slab, First: i}), append(b.Places, place(s.slots.Load().of(r), r))
@@ -108,7 +111,7 @@ func (s *Session) Peek(b *Batch, limit int) {
 
 // addEvent appends r with the headers that Flume's Kafka source sets. A record's own
 // timestamp header is kept: it is the time of the event.
-func addEvent(slab *record.Slab, r *kgo.Record, cfg *Config) {
+func addEvent(slab *record.Slab, r *kgo.Record, cfg *Config, needs recordfield.Needs) {
 	var digits [20]byte
 	i, collides := slab.Len(), false
 	slab.Append(r.Value)
@@ -119,6 +122,10 @@ func addEvent(slab *record.Slab, r *kgo.Record, cfg *Config) {
 		if h.Key == "topic" && cfg.isPattern() || r.Value == nil && h.Key == schema.ValueHeader {
 			continue
 		}
+		// A sink that writes records would take these for the record's fields. It gets them from the Carrier.
+		if needs.Relay && (h.Key == "key" || recordfield.IsAdded(h.Key)) {
+			continue
+		}
 		slab.SetHeader(i, h.Key, h.Value)
 	}
 	slab.SetHeader(i, "partition", strconv.AppendInt(digits[:0], int64(r.Partition), 10))
@@ -127,7 +134,7 @@ func addEvent(slab *record.Slab, r *kgo.Record, cfg *Config) {
 		slab.SetHeader(i, "key", r.Key)
 	}
 	if collides {
-		recordfield.Preserve(slab, i, cfg.Fields.Names(), r, r.Headers)
+		recordfield.Preserve(slab, i, needs.Fields, r, r.Headers)
 	}
 }
 

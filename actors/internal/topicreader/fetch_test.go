@@ -18,7 +18,7 @@ func TestARecordsHeadersDoNotPassForItsFields(t *testing.T) {
 			slab := record.NewSlab(0)
 			slab.SetCommon("topic", []byte("orders"))
 			r := &kgo.Record{Topic: "orders", Partition: 1, Offset: 2, Timestamp: time.UnixMilli(3), Key: key, Headers: []kgo.RecordHeader{{Key: header, Value: []byte("own")}}}
-			addEvent(slab, r, &Config{Topic: "orders", Fields: func() []string { return recordfield.Names }})
+			addEvent(slab, r, &Config{Topic: "orders"}, recordfield.Needs{Fields: recordfield.Names})
 			for n, want := range []string{string(key), "orders", "1", "2", "3"} {
 				if got, ok := recordfield.Get(slab, 0, recordfield.Names[n]); string(got) != want || ok != (n > 0 || key != nil) {
 					t.Errorf("with the header %s, the %s is %q (%v), want %q", header, recordfield.Names[n], got, ok, want)

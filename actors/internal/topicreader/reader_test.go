@@ -281,6 +281,29 @@ func TestLatestAppliesOnlyToTheFirstSession(t *testing.T) {
 	c.deliver(c.open(r), "new")
 }
 
+func TestLatestReadsATopicThatIsCreatedDuringAStopFromItsStart(t *testing.T) {
+	for _, existed := range []bool{true, false} {
+		t.Run(fmt.Sprint("existed=", existed), func(t *testing.T) {
+			c := newCluster(t)
+			r := c.node()
+			r.cfg.Latest = true
+			if existed {
+				c.open(r).Close()
+			}
+			c.check(c.fake.DeleteTopic("orders"))
+			if !existed {
+				if _, err := r.Open(c.ctx, c.ctx); !errors.Is(err, errNoTopic) {
+					t.Fatalf("open without the topic: got %v, want %v", err, errNoTopic)
+				}
+			}
+			c.check(c.fake.CreateTopic("orders", 1, nil))
+			c.client = c.connect()
+			c.produce(0, "new")
+			c.deliver(c.open(r), "new")
+		})
+	}
+}
+
 func TestPartitionsThatAreAddedAreRead(t *testing.T) {
 	tier.Medium(t)
 	c := newCluster(t)

@@ -80,7 +80,7 @@ func (s *Session) visitBefore(ctx context.Context, ends Position, each func(s *r
 			slab := record.NewSlab(len(r.Key) + len(r.Value) + headerBytes)
 			slab.SetTime(time.Now().UnixMilli())
 			slab.SetCommon("topic", []byte(from.topic))
-			addEvent(slab, r, &s.reader.cfg)
+			addEvent(slab, r, &s.reader.cfg, s.reader.cfg.Fields.Needs())
 			each(slab, 0)
 			slab.Release()
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/actors/internal/recordfield"
 	"github.com/sluicehq/sluice/internal/pipeline/topicpattern"
 	"github.com/sluicehq/sluice/internal/task"
 )
@@ -49,6 +50,7 @@ const sinkPrefix = "sink/"
 
 var (
 	errNoMatch = errors.New("no topic that the agent may read matches the whole pattern")
+	errNoTopic = errors.New("does not exist")
 	errClosed  = errors.New("the channel is closed")
 	errTimeout = fmt.Errorf("no answer within %s; check that a majority of its replicas is up", requestTimeout)
 )
@@ -58,7 +60,7 @@ func (r *Reader) Open(ctx, lifetime context.Context) (*Session, error) {
 	if r.standsBack() {
 		return nil, ErrFenced
 	}
-	s := &Session{reader: r, fetcher: fetcher{polls: newPolls()}}
+	s := &Session{reader: r, fetcher: fetcher{polls: newPolls(), carrier: recordfield.Carrier{TopicHeader: "topic"}}}
 	s.ctx, s.end = context.WithCancelCause(lifetime)
 	ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, errTimeout)
 	defer cancel()
@@ -78,7 +80,7 @@ func (s *Session) open(ctx context.Context) (err error) {
 		return err
 	}
 	topics, err := s.describe(ctx)
-	if errors.Is(err, errNoMatch) && cfg.Latest {
+	if (errors.Is(err, errNoMatch) || errors.Is(err, errNoTopic)) && cfg.Latest {
 		return cmp.Or(s.beginEmpty(ctx), err)
 	} else if err != nil {
 		return err
@@ -128,7 +130,7 @@ func (s *Session) describe(ctx context.Context) (topics kadm.TopicDetails, err e
 	}
 	switch err = cmp.Or(err, topics.Error()); {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
-		err = fmt.Errorf("topic %s does not exist; declare it under topics, or run sluice topic create", name)
+		err = fmt.Errorf("topic %s %w; declare it under topics, or run sluice topic create", name, errNoTopic)
 	case err != nil:
 		err = fmt.Errorf("describe topic %s: %w", name, err)
 	case len(topics) == 0:
@@ -137,10 +139,21 @@ func (s *Session) describe(ctx context.Context) (topics kadm.TopicDetails, err e
 	return topics, err
 }
 
-// begunKey marks a journal whose pattern has had its first topics. Later ones are read from their start.
+// begunKey marks a journal whose channel has begun, perhaps without topics.
 const begunKey = "begun"
 
-// beginEmpty notes that a pattern has begun without topics.
+// hasBegun reports whether the channel has a position. Topics that are new to it, also
+// recreated ones, are then read from their start.
+func (s *Session) hasBegun() bool {
+	for key := range s.journal.values {
+		if key == begunKey || strings.HasPrefix(key, "offset/") {
+			return true
+		}
+	}
+	return false
+}
+
+// beginEmpty notes that the channel has begun without topics.
 func (s *Session) beginEmpty(ctx context.Context) error {
 	brokers, err := kadm.NewClient(s.client).ListBrokers(ctx)
 	if err == nil {
@@ -168,11 +181,11 @@ func (s *Session) beginTopics(ctx context.Context, topics kadm.TopicDetails, cha
 		changes[stampKey] = nil // so that the lake's checkpoint replaces this state
 	}
 	list := admin.ListStartOffsets
-	if !cfg.isPattern() || s.journal.values[begunKey] == nil {
+	if !s.hasBegun() {
 		if cfg.Latest && !gap { // the missing entry may have said where to start
 			list = admin.ListCommittedOffsets
 		}
-		if cfg.isPattern() {
+		if cfg.isPattern() || len(topics) == 0 {
 			changes[begunKey] = []byte("1")
 		}
 	}

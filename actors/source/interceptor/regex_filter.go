@@ -3,6 +3,7 @@ package interceptor
 import (
 	"log/slog"
 
+	"github.com/sluicehq/sluice/actors/internal/recordfield"
 	"github.com/sluicehq/sluice/internal/java/charsets"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -39,6 +40,10 @@ func (f *regexFilter) Intercept(batch *record.Slab) error {
 }
 
 func (f *regexFilter) wanted(i int) bool {
+	// The records that a tombstone deletes may have matched.
+	if !f.exclude && recordfield.IsTombstone(f.batch, i) {
+		return true
+	}
 	body := f.batch.Body(i)
 	if !f.charset.UTF8() {
 		f.decoded = f.charset.Decode(f.decoded[:0], body)

@@ -3,6 +3,7 @@ package interceptor
 import (
 	"slices"
 
+	"github.com/sluicehq/sluice/actors/internal/recordfield"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -77,13 +78,10 @@ func (r *removeHeader) Intercept(batch *record.Slab) error {
 	for _, name := range r.names {
 		batch.RemoveHeader(name)
 	}
-	if r.matching == nil {
-		return nil
-	}
 	r.doomed = r.doomed[:0]
 	for i := range batch.Len() {
 		for name := range batch.Headers(i) {
-			if !slices.Contains(r.doomed, name) && r.matches(name) {
+			if !slices.Contains(r.doomed, name) && r.removes(name) {
 				r.doomed = append(r.doomed, name)
 			}
 		}
@@ -94,7 +92,19 @@ func (r *removeHeader) Intercept(batch *record.Slab) error {
 	return nil
 }
 
+// removes reports whether the pattern matches a header, or it carries a Kafka header of a name to remove.
+func (r *removeHeader) removes(header string) bool {
+	if name, ok := recordfield.HeaderName(header); ok {
+		return slices.Contains(r.names, name) || r.matches(name) || r.matches(header)
+	}
+	// Without its marks a tombstone would become an empty value.
+	return !recordfield.IsMark(header) && r.matches(header)
+}
+
 func (r *removeHeader) matches(name string) bool {
+	if r.matching == nil {
+		return false
+	}
 	verdict, known := r.verdicts[name]
 	if !known {
 		verdict, _ = r.matching.Full([]byte(name)) // too slow to match is no match

@@ -178,12 +178,19 @@ func (t *topicTarget) send(ctx context.Context, letters []deadletter.Letter) ([]
 
 // record takes its key from the header "key", as the Kafka sink does.
 func (t *topicTarget) record(l *deadletter.Letter) *kgo.Record {
-	r := &kgo.Record{Topic: t.topic, Value: append([]byte{}, l.Body...)} // never nil, which would be a tombstone
+	event := deadletter.Batch([]deadletter.Letter{*l})
+	defer event.Release()
+	r := &kgo.Record{Topic: t.topic}
+	r.Value, r.Headers = channel.RecordOf(event, 0)
+	restored := r.Headers
 	for _, key := range slices.Sorted(maps.Keys(l.Headers)) {
 		if key == "key" {
 			r.Key = l.Header(key)
 		}
-		r.Headers = append(r.Headers, kgo.RecordHeader{Key: key, Value: l.Header(key)})
+		isRestored := slices.ContainsFunc(restored, func(h kgo.RecordHeader) bool { return h.Key == key })
+		if !isRestored && !channel.DescribesRecord(key) {
+			r.Headers = append(r.Headers, kgo.RecordHeader{Key: key, Value: l.Header(key)})
+		}
 	}
 	r.Headers = append(r.Headers, kgo.RecordHeader{Key: deadletter.RedriveHeader, Value: l.RedriveMark()})
 	return r

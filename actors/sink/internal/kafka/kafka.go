@@ -3,23 +3,16 @@
 package kafka
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
 	"github.com/sluicehq/sluice/actors/sink/api"
-	"github.com/sluicehq/sluice/actors/sink/internal/escape"
-	"github.com/sluicehq/sluice/internal/encoding/eventtime"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
@@ -58,6 +51,7 @@ func New(s topologies.Settings, env api.Env, topics Topics) (api.Sink, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", s.Name(), err)
 	}
+	writer.Log = env.Log
 	monitor, err := kafkaclient.Watch(c.Options, env.Log)
 	if err != nil {
 		writer.Close()
@@ -123,176 +117,21 @@ func (k *kafka) Close() error {
 	return nil
 }
 
-// loopWarning tells once of Flume's documented trap: a Kafka source writes the
-// header that this sink obeys, and events go round in circles.
+// loopWarning tells once that events go to a topic of the name that they came from. Validation
+// misses such a loop where the source and the sink have different addresses for one cluster.
 type loopWarning bool
 
 func (given *loopWarning) warn(route *kafkaRoute, env api.Env, s *record.Slab, i int, topic string) {
-	if bool(*given) || !route.override || topic == route.topic {
+	if *given {
 		return
 	}
-	if _, offset := s.Header(i, "offset"); offset {
+	origin, known := s.Header(i, route.originMark)
+	_, fromKafka := s.Header(i, "offset")
+	if known && string(origin) == topic || !known && fromKafka && route.override && topic != route.topic {
 		*given = true
-		env.Log.Warn("events loop back to the topic that a Kafka source read them from; set allowTopicOverride = false, or the source's setTopicHeader = false",
+		env.Log.Warn("events go to the topic that they were read from, and loop if the cluster is the same too; then set another kafka.topic, and allowTopicOverride = false",
 			slog.String("topic", topic))
 	}
-}
-
-// anyPartition marks an event that names no partition.
-const anyPartition = clientprops.AnyPartition
-
-// kafkaRoute says what record an event becomes.
-type kafkaRoute struct {
-	log             *slog.Logger
-	servers, acks   string
-	topic           string
-	escapes         *escape.Escaper // of the topic; nil: it holds none
-	override        bool
-	topicHeader     string
-	partitionHeader string
-	partition       int32 // anyPartition: none is set
-	spread          clientprops.Spread
-	timestampHeader string
-	sendTime        int64       // ms: when the delivery in progress began
-	untimed         bool        // the log has heard that it held no time
-	headers         [][2]string // event header, Kafka header
-	flumeFormat     bool
-
-	plainTopic, expanded, encoded []byte // memory of event and value
-}
-
-func newKafkaRoute(s topologies.Settings) (*kafkaRoute, error) {
-	r := &kafkaRoute{
-		servers: s.String("kafka.bootstrap.servers"), acks: s.String("kafka.producer.acks"),
-		topic: s.String("kafka.topic"), override: s.Bool("allowTopicOverride"), topicHeader: s.String("topicHeader"),
-		partitionHeader: s.String("partitionIdHeader"), partition: anyPartition, timestampHeader: s.String("timestampHeader"),
-		flumeFormat: s.Bool("useFlumeEventFormat"),
-	}
-	r.plainTopic = []byte(r.topic)
-	if r.servers == "" {
-		s.Fail("kafka.bootstrap.servers", "it is required: a comma-separated list of host:port")
-	}
-	if s.Has("defaultPartitionId") {
-		r.partition = int32(s.Int("defaultPartitionId"))
-	}
-	for _, name := range s.Keys("header.") {
-		r.headers = append(r.headers, [2]string{name, s.String("header." + name)})
-	}
-	if strings.Contains(r.topic, "%") {
-		e, err := escape.NewEscaper(r.topic, escape.EscapeOptions{})
-		if err != nil {
-			s.Fail("kafka.topic", err.Error())
-		}
-		r.escapes = e
-	} else if err := controller.CheckName(r.topic); err != nil {
-		s.Fail(cmp.Or(s.Written("kafka.topic"), "kafka.topic"), err.Error())
-	}
-	return r, s.Err()
-}
-
-// String is all of the route that says where an event goes.
-func (r *kafkaRoute) String() string {
-	way := fmt.Sprintf("%q %t %q %q %d", r.topic, r.override, r.topicHeader, r.partitionHeader, r.partition)
-	if r.spread != clientprops.ByKey {
-		way += fmt.Sprintf(" spread %d", r.spread)
-	}
-	return way
-}
-
-// undeliverable is an event that no retry will deliver.
-type undeliverable struct{ code, reason string }
-
-func (u *undeliverable) Error() string { return u.reason }
-
-// kafkaEvent is where an event goes. Its bytes are the slab's or the route's.
-type kafkaEvent struct {
-	topic     []byte
-	key       []byte // nil: none
-	partition int32  // or anyPartition
-	time      int64  // ms: of timestampHeader, else when it is sent
-}
-
-// event says where record i goes.
-func (k *kafkaRoute) event(s *record.Slab, i int, e *kafkaEvent) error {
-	*e = kafkaEvent{topic: k.plainTopic, partition: k.partition, time: k.sendTime}
-	if named, ok := s.Header(i, k.topicHeader); ok && k.override && len(named) > 0 {
-		e.topic = named
-	} else if k.escapes != nil {
-		topic, err := k.escapes.Expand(k.expanded[:0], s, i, time.Now())
-		if err != nil {
-			return &undeliverable{"topic", err.Error()}
-		}
-		k.expanded, e.topic = topic, topic
-	}
-	if key, ok := s.Header(i, "key"); ok {
-		if e.key = key; key == nil {
-			e.key = []byte{}
-		}
-	}
-	if k.partitionHeader != "" {
-		if text, ok := s.Header(i, k.partitionHeader); ok {
-			n, err := strconv.ParseInt(string(text), 10, 32)
-			if err != nil || n < 0 {
-				return &undeliverable{"partition", fmt.Sprintf("header %s=%q is not a partition number", k.partitionHeader, text)}
-			}
-			e.partition = int32(n)
-		}
-	}
-	if at, ok := k.headerTime(s, i); ok {
-		e.time = at
-	}
-	return nil
-}
-
-// headerTime is the time in ms that a header of record i tells. One that cannot
-// be read counts as none, as in Flume.
-func (k *kafkaRoute) headerTime(s *record.Slab, i int) (ms int64, ok bool) {
-	if k.timestampHeader == "" {
-		return 0, false
-	}
-	text, ok := s.Header(i, k.timestampHeader)
-	if !ok {
-		return 0, false
-	}
-	if ms, ok := eventtime.Header(text, time.Local); ok && ms >= 0 {
-		return ms, true
-	}
-	if !k.untimed {
-		k.untimed = true
-		k.log.Warn("timestamp header is not a time since 1970; using the send time for such events", "header", k.timestampHeader, "value", string(text))
-	}
-	return 0, false
-}
-
-// value is that of record i, good until the next call.
-func (k *kafkaRoute) value(s *record.Slab, i int) []byte {
-	if !k.flumeFormat {
-		return s.Body(i)
-	}
-	k.encoded = s.AppendFlumeEvent(k.encoded[:0], i)
-	return k.encoded
-}
-
-// record is record i for franz-go, which keeps it for a while.
-func (k *kafkaRoute) record(s *record.Slab, i int) (*kgo.Record, error) {
-	var e kafkaEvent
-	if err := k.event(s, i, &e); err != nil {
-		return nil, err
-	}
-	topic := string(e.topic)
-	if err := controller.CheckName(topic); err != nil {
-		return nil, &undeliverable{"topic", err.Error()}
-	}
-	r := &kgo.Record{
-		Topic: topic, Partition: e.partition, Timestamp: time.UnixMilli(e.time),
-		Key: slices.Clone(e.key), Value: slices.Clone(k.value(s, i)),
-	}
-	for _, h := range k.headers {
-		if v, ok := s.Header(i, h[0]); ok {
-			r.Headers = append(r.Headers, kgo.RecordHeader{Key: h[1], Value: slices.Clone(v)})
-		}
-	}
-	return r, nil
 }
 
 // readKafka is where the events of a Kafka sink go, and its client's settings.

@@ -241,9 +241,7 @@ func (k *kafkaHere) add(ctx context.Context, s *record.Slab, i int, at int64) er
 	if err != nil {
 		return err
 	}
-	if !bool(k.loops) {
-		k.loops.warn(k.route, k.env, s, i, t.name)
-	}
+	k.loops.warn(k.route, k.env, s, i, t.name)
 	index := k.partitionFor(t, e, at)
 	if k.guard != nil && e.partition == anyPartition {
 		index %= t.topic.Partitions // a restored cluster may have fewer than the plan
@@ -257,12 +255,7 @@ func (k *kafkaHere) add(ctx context.Context, s *record.Slab, i int, at int64) er
 		return nil // it is there since before the crash, or the failure
 	}
 	value := k.route.value(s, i)
-	k.headers = k.headers[:0]
-	for _, h := range k.route.headers {
-		if v, ok := s.Header(i, h[0]); ok {
-			k.headers = append(k.headers, record.RecordHeader{Name: h[1], Value: v})
-		}
-	}
+	k.headers = k.route.recordHeaders(k.headers, s, i)
 	if err = k.pack(ctx, f, e, value, at); err == nil {
 		f.records++
 	}

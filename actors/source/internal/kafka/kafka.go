@@ -39,6 +39,7 @@ type kafka struct {
 	env      api.Env
 	consumer *kafkaclient.Consumer
 	merger   batching.Merger
+	carrier  recordfield.Carrier
 }
 
 type kafkaOptions struct {
@@ -59,6 +60,10 @@ func New(s topologies.Settings, env api.Env) (api.Source, error) {
 		k.opt.headers[from] = append(k.opt.headers[from], name)
 		k.opt.keyChosen = k.opt.keyChosen || name == "key" && from != name
 	}
+	k.carrier.Aliases = k.opt.headers
+	if k.opt.setTopic && !s.Has("header."+k.opt.topicHeader) {
+		k.carrier.TopicHeader = k.opt.topicHeader
+	}
 	k.merger.Wait, k.merger.Stored = s.Duration(kinds.BatchDuration), env.Checkpoints
 	servers := kafkaclient.Bootstrap(s)
 	topics, match := kafkaSubscription(s)
@@ -78,6 +83,9 @@ func New(s topologies.Settings, env api.Env) (api.Source, error) {
 	config := kafkaclient.ConfigOf(c, env.Log)
 	config.Topics, config.Match, config.ZooKeeper = topics, match, kafkaclient.ZooKeeperOf(s, c)
 	config.Checkpoints, config.CommitLog = kafkaPositions(env.Checkpoints), filepath.Join(env.Dir, "committed.json")
+	config.Pattern = s.String("kafka.topics.regex")
+	config.FirstStart = kafkaclient.FileState(filepath.Join(env.Dir, "first-start.json"), env.Log)
+	config.Compat = env.Compat
 	config.Buffer = &k.merger
 	config.OnError = func() { env.Counters.EventReadFail.Add(1) }
 	config.OnSkipped = func(fetchguard.Skipped) { env.Counters.Malformed.Add(1) }
@@ -130,16 +138,16 @@ func (k *kafka) emit(ctx context.Context, b kafkaclient.Batch) error {
 		at.Anew = true
 		return k.merger.Emit(ctx, record.NewSlab(0), at)
 	}
-	fields := recordfield.Wanted(k.env.RecordFields).Names()
+	needs := recordfield.Wanted(k.env.RecordFields).Needs()
 	if k.opt.keyChosen {
-		fields = slices.DeleteFunc(slices.Clone(fields), func(name string) bool { return name == "key" })
+		needs.Fields = slices.DeleteFunc(needs.Fields, func(name string) bool { return name == "key" })
 	}
 	for rest := b.Records; len(rest) > 0; {
 		n := beforeCheckpoint(k.env.Checkpoints[b.Partition.String()], rest)
 		slab := record.NewSlab(sizeOf(rest[:n]))
 		slab.SetTime(time.Now().UnixMilli())
 		for _, r := range rest[:n] {
-			k.add(slab, r, fields)
+			k.add(slab, r, needs)
 		}
 		next := b.Next
 		if n < len(rest) {
@@ -172,9 +180,9 @@ func sizeOf(records []*kgo.Record) (n int) {
 }
 
 // add makes an event of r, with the headers that Flume's source sets.
-func (k *kafka) add(slab *record.Slab, r *kgo.Record, fields []string) {
-	i := slab.Len()
-	if k.opt.flumeFormat {
+func (k *kafka) add(slab *record.Slab, r *kgo.Record, needs recordfield.Needs) {
+	i, fields := slab.Len(), needs.Fields
+	if k.opt.flumeFormat && r.Value != nil {
 		var err error
 		if i, err = slab.AddFlumeEvent(r.Value); err != nil {
 			// What is no Flume event is kept as it is: nothing is lost.
@@ -213,4 +221,5 @@ func (k *kafka) add(slab *record.Slab, r *kgo.Record, fields []string) {
 		}
 	}
 	recordfield.Preserve(slab, i, fields, r, own)
+	k.carrier.Carry(slab, i, r, needs)
 }

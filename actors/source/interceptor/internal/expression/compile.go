@@ -30,6 +30,8 @@ const (
 type program struct {
 	property, source string
 	code             *vm.Program
+	usesBody         bool
+	headers          []string // that it names
 }
 
 // compile compiles a property, or records in s why it cannot.
@@ -64,6 +66,7 @@ func (in *Interceptor) compile(s topologies.Settings, property string, result ex
 		s.Fail(property, why)
 		return nil
 	}
+	p.usesBody, p.headers = patch.usesBody, patch.headers
 	in.usesHeaders = in.usesHeaders || patch.usesHeaders
 	return p
 }
@@ -93,15 +96,24 @@ var allocating = map[string]bool{
 }
 
 // instrumenter adds the calls that enforce a budget, as the library has no limit on work.
-type instrumenter struct{ usesHeaders, usesEnv bool }
+type instrumenter struct {
+	usesHeaders, usesBody, usesEnv bool
+	headers                        []string
+}
 
 // Visit implements ast.Visitor. Children come before their parent.
 func (v *instrumenter) Visit(node *ast.Node) {
 	switch n := (*node).(type) {
 	case *ast.IdentifierNode:
 		v.usesHeaders, v.usesEnv = v.usesHeaders || n.Value == "headers", v.usesEnv || n.Value == "$env"
+		v.usesBody = v.usesBody || n.Value == "body" || n.Value == "json"
 		if n.Value == "json" {
 			*node = call(n, callParsedBody)
+		}
+	case *ast.MemberNode:
+		of, _ := n.Node.(*ast.IdentifierNode)
+		if name, ok := n.Property.(*ast.StringNode); ok && of != nil && of.Value == "headers" {
+			v.headers = append(v.headers, name.Value)
 		}
 	case *ast.PredicateNode: // the body of every loop
 		n.Node = call(n.Node, callIterate, n.Node)

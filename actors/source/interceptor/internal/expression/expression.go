@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 	"unsafe"
@@ -13,6 +14,7 @@ import (
 	"github.com/expr-lang/expr"
 	"github.com/expr-lang/expr/vm"
 
+	"github.com/sluicehq/sluice/actors/internal/recordfield"
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/reject"
 	"github.com/sluicehq/sluice/internal/encoding/eventtime"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -54,6 +56,7 @@ type output struct {
 	header string
 	end    int // of the result in Interceptor.results
 	remove bool
+	skip   bool // there is no result
 }
 
 // New checks the settings and compiles the expressions.
@@ -95,6 +98,9 @@ func New(s topologies.Settings, letters reject.DeadLetters, log *slog.Logger) (*
 func (in *Interceptor) Intercept(batch *record.Slab) error {
 	batch.Keep(func(i int) bool {
 		in.load(batch, i)
+		if recordfield.IsTombstone(batch, i) {
+			return in.tombstone(batch, i)
+		}
 		keep, err := in.evaluate()
 		if err != nil {
 			return in.failed(batch, i, err)
@@ -105,6 +111,25 @@ func (in *Interceptor) Intercept(batch *record.Slab) error {
 		return keep
 	})
 	return nil
+}
+
+// tombstone applies the expressions that work without a body, and reports whether record i stays.
+// The others change nothing: a deletion that is dropped, or gets a value, leaves its key alive.
+func (in *Interceptor) tombstone(batch *record.Slab, i int) (keep bool) {
+	// An earlier interceptor may take a header from the body.
+	lacks := func(header string) bool { return in.vars.Headers[header] == nil }
+	if in.filter != nil && !in.filter.usesBody && !slices.ContainsFunc(in.filter.headers, lacks) {
+		if v, err := in.machine.Run(in.filter.code, &in.vars); err == nil && v == false {
+			return false
+		}
+	}
+	in.results = in.results[:0]
+	for n := range in.outputs {
+		out := &in.outputs[n]
+		out.skip = out.header == "" || out.usesBody || in.run(out) != nil
+	}
+	in.store(batch, i)
+	return true
 }
 
 // load makes record i the current event. Its strings share the batch's memory, and no value
@@ -139,24 +164,37 @@ func (in *Interceptor) evaluate() (keep bool, failure *runError) {
 	in.results = in.results[:0]
 	for n := range in.outputs {
 		out := &in.outputs[n]
-		v, err := in.machine.Run(out.code, &in.vars)
-		if out.remove = v == nil; err == nil && out.remove && out.header == "" {
-			err = errors.New("the result is nil")
-		}
-		if err == nil && !out.remove {
-			in.results, err = in.budget.appendValue(in.results, v)
-		}
-		if err != nil {
+		out.skip = false
+		if err := in.run(out); err != nil {
 			return false, &runError{out.program, err}
 		}
-		out.end = len(in.results)
 	}
 	return true, nil
+}
+
+// run appends the result of out to in.results, unless it fails.
+func (in *Interceptor) run(out *output) error {
+	v, err := in.machine.Run(out.code, &in.vars)
+	out.remove = v == nil
+	if err == nil && out.remove && out.header == "" {
+		err = errors.New("the result is nil")
+	}
+	results := in.results
+	if err == nil && !out.remove {
+		results, err = in.budget.appendValue(results, v)
+	}
+	if err == nil {
+		in.results, out.end = results, len(results)
+	}
+	return err
 }
 
 func (in *Interceptor) store(batch *record.Slab, i int) {
 	start := 0
 	for _, out := range in.outputs {
+		if out.skip {
+			continue
+		}
 		switch value := in.results[start:out.end]; {
 		case out.remove:
 			batch.DropHeader(i, out.header)

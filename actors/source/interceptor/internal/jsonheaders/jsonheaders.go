@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unsafe"
 
+	"github.com/sluicehq/sluice/actors/internal/recordfield"
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/reject"
 	"github.com/sluicehq/sluice/internal/encoding/eventtime"
 	"github.com/sluicehq/sluice/internal/encoding/jsonscan"
@@ -114,6 +115,10 @@ func (in *Interceptor) Intercept(batch *record.Slab) error {
 
 // event reports whether record i stays. A rejected event is left as it came.
 func (in *Interceptor) event(batch *record.Slab, i int) bool {
+	if recordfield.IsTombstone(batch, i) {
+		in.setDefaults(batch, i)
+		return true
+	}
 	body := batch.Body(i)
 	if !in.scanner.Scan(body) {
 		return in.onInvalid.Apply(batch, i, "invalid_json", in.scanner.Problem)
@@ -148,6 +153,16 @@ func (in *Interceptor) event(batch *record.Slab, i int) bool {
 		}
 	}
 	return true
+}
+
+// setDefaults gives a tombstone the headers that it lacks. Those that it has, such as its key, stay.
+func (in *Interceptor) setDefaults(batch *record.Slab, i int) {
+	for n := range in.headers {
+		h := &in.headers[n]
+		if _, exists := batch.Header(i, h.name); !exists && h.fallback != nil {
+			batch.SetHeader(i, h.name, h.fallback)
+		}
+	}
 }
 
 // read takes h's value from a field. If it cannot, it returns a dead letter's code and reason.
