@@ -17,8 +17,9 @@ Its position is the number of rows read, and each query skips that many. SQL
 promises no order without ORDER BY, so after a DELETE, or in PostgreSQL an UPDATE,
 or with concurrent writers, rows are skipped or repeated. Each query also takes
 longer as the table grows.
-Set incremental.column.name to an indexed column that rises with each new row.
-The offset in a status file is taken over.`,
+Without count.rows = true, which --compat flume implies, a table is read by its
+auto-increment primary key. incremental.column.name names another column that rises
+with each new row. The stored offset of a table is taken over.`,
 
 	"SL0531": `
 The custom.query of a sql source has no $@$.
@@ -56,9 +57,9 @@ func foreignDatabase(k *kinds.Kind, values map[string]Value) string {
 func (v *validator) sql(c *Component) {
 	who := title(kinds.Source, c.Name)
 	switch query := c.Settings.String("custom.query"); {
-	case query == "" && c.Settings.Has("table") && !c.Settings.Has("incremental.column.name"):
+	case query == "" && c.Settings.Has("table") && !c.Settings.Has("incremental.column.name") && c.Settings.Bool("count.rows"):
 		f := v.add("SL0530", Warning, c.place("table"), 0, "%s reads by row offset, so deleting or updating rows makes it skip or repeat others", who)
-		f.Hint, f.Flume = "set incremental.column.name to a column that rises, such as the id", "do the same"
+		f.Hint, f.Flume = "set count.rows = false, or incremental.column.name to a column that rises", "do the same"
 	case query != "" && !strings.Contains(query, "$@$"):
 		f := v.add("SL0531", Warning, c.place("custom.query"), 0, "%s has no $@$ in its query, so every poll emits all rows again", who)
 		f.Hint, f.Flume = "add a condition such as WHERE id > $@$", "do the same"

@@ -56,7 +56,7 @@ func TestSQLDeliversEachRowOnceOverKillsOfAgentAndDatabase(t *testing.T) {
 			db := openDatabase(t, p)
 			for _, c := range []struct{ name, channel, setting string }{
 				{"column", "file", "incremental.column.name = id"},
-				{"offset", "file", "read.only = true"},
+				{"offset", "file", "count.rows = true"},
 				{"memory", "memory", "incremental.column.name = id"},
 			} {
 				t.Run(c.name, func(t *testing.T) {

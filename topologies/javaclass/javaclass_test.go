@@ -125,7 +125,7 @@ func TestWhatIsSaidOfAClass(t *testing.T) {
 		{"k.type=hbase2" + hbase + "y.Gone", "class y.Gone not found", "SL0506"},
 		{"k.type=hbase" + hbase + "x.Plain", "its class org.apache.flume.sink.hbase.HBaseSink was not found", ""},
 		{"r.type=sql r.table=t r.connection.url=jdbc:oracle:thin:@db:1521:x", "because connection.url needs Java", "error"},
-		{"r.type=org.keedio.flume.source.SQLSource r.table=t r.hibernate.connection.url=jdbc:mysql://db/x", "SL0530", "JVM"},
+		{"r.type=org.keedio.flume.source.SQLSource r.table=t r.count.rows=true r.hibernate.connection.url=jdbc:mysql://db/x", "SL0530", "JVM"},
 		{"r.type=sql r.custom.query=$@$ r.custom.query.position=count r.hibernate.connection.url=jdbc:postgresql://db/x", "SL0530", "JVM"},
 		{"r.type=sql r.custom.query=$@$ r.wait.for.transactions=false r.hibernate.connection.url=jdbc:postgresql://db/x", "SL0532", "JVM"},
 		{"r.type=sql r.custom.query=TABLE/**/t r.hibernate.connection.url=jdbc:postgresql://db/x", "SL0531", "JVM"},

@@ -35,6 +35,7 @@ type config struct {
 	pollDelay, timeout           time.Duration
 	commitDelay                  time.Duration
 	readOnly, awaitCommits       bool
+	checkSequence                bool
 }
 
 func readConfig(s topologies.Settings) (config, error) {
@@ -43,6 +44,7 @@ func readConfig(s topologies.Settings) (config, error) {
 		batchSize: max(1, s.Int("batch.size")), maxRows: cmp.Or(s.Int("max.rows"), math.MaxInt32), maxBytes: s.Int("max.bytes"),
 		pollDelay: max(pollDelayMin, s.Duration("run.query.delay")), timeout: s.Duration("query.timeout"), readOnly: s.Bool("read.only"),
 		commitDelay: s.Duration("commit.delay"), awaitCommits: s.Bool("wait.for.transactions"), format: readFormat(s),
+		checkSequence: s.Bool("check.sequence"),
 	}
 	if name := strings.TrimSpace(s.String("status.file.name")); name != "" {
 		c.statusPath = filepath.Join(s.Path("status.file.path"), name)
@@ -61,7 +63,7 @@ func readConfig(s topologies.Settings) (config, error) {
 		c.maxRows = min(c.maxRows, size)
 	}
 	switch from := strings.TrimSpace(s.String("start.from")); {
-	case c.query.custom != nil || c.query.mode == byOffset:
+	case c.query.custom != nil || c.query.column == "":
 		var err error
 		if c.start, err = c.query.parseIndex(from); err != nil {
 			s.Fail(cmp.Or(s.Written("start.from"), "start.from"), err.Error())
@@ -109,7 +111,7 @@ func readQuery(s topologies.Settings, postgres bool) query {
 		if q.table == "" {
 			s.Fail("table", "set table or custom.query")
 		}
-		if q.column != "" {
+		if q.column != "" || !s.Bool("count.rows") {
 			q.mode = byColumn
 		}
 		return q
@@ -120,8 +122,11 @@ func readQuery(s topologies.Settings, postgres bool) query {
 		s.Fail("custom.query", err.Error())
 	case !q.custom.positioned:
 		q.mode, q.column = whole, ""
-	case q.custom.counted || strings.EqualFold(text("custom.query.position"), "count"):
+	case strings.EqualFold(text("custom.query.position"), "count"), q.custom.counted && s.Bool("count.rows"):
 		q.mode, q.column = byCount, ""
+	case q.custom.counted:
+		s.Fail("custom.query", "$@$ after LIMIT or OFFSET counts rows, so new rows are skipped after old ones are deleted; "+
+			"write WHERE id > $@$ with a column that rises, or set count.rows = true if no row is ever deleted or updated")
 	default:
 		q.mode = byColumn
 		if q.clauses, err = findClauses(q.custom.tokens); err != nil {

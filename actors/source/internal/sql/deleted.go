@@ -53,7 +53,7 @@ func (s *source) renewDeletedStatus() error {
 		return s.statusPresence().Clear()
 	case s.statusDeleted():
 		s.env.Log.Warn("the status file was deleted or has a new name; starting again at start.from", "file", s.statusPath)
-		if err := writeStatus(&s.config, s.statusName(), "", s.start); err != nil {
+		if err := writeStatus(&s.config, s.statusName(), "", s.start, ""); err != nil {
 			return fmt.Errorf("%w; correct status.file.path", err)
 		}
 	case s.statusMissing():

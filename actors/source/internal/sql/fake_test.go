@@ -26,6 +26,9 @@ type table struct {
 	rows                 [][]driver.Value
 	open                 []driver.Value // the lines that are not committed
 	down, dirty, standby bool
+	// serial makes id an AUTO_INCREMENT primary key. Its increment is 1 + skip.
+	serial      bool
+	skip, added int
 }
 
 func (tb *table) serve(src source.Source) source.Source {
@@ -38,8 +41,16 @@ func (tb *table) add(ids ...int) {
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
 	for _, id := range ids {
-		tb.rows = append(tb.rows, []driver.Value{int64(id), sourcetest.Line(len(tb.rows))})
+		tb.rows = append(tb.rows, []driver.Value{int64(id), sourcetest.Line(tb.added)})
+		tb.added++
 	}
+}
+
+// purge deletes the rows up to an id.
+func (tb *table) purge(id int64) {
+	tb.mu.Lock()
+	defer tb.mu.Unlock()
+	tb.rows = slices.DeleteFunc(tb.rows, func(r []driver.Value) bool { return r[0].(int64) <= id })
 }
 
 func (tb *table) setDown(down bool) {
@@ -73,7 +84,7 @@ func (tb *table) QueryContext(_ context.Context, query string, _ []driver.NamedV
 	if strings.Contains(query, "pg_") || strings.Contains(query, "IS NULL") {
 		r := &result{columns: 1}
 		for _, line := range tb.open {
-			if strings.Contains(query, "pg_locks") {
+			if strings.Contains(query, "virtualtransaction") {
 				r.rows = append(r.rows, []driver.Value{nil, line})
 			}
 		}
@@ -94,7 +105,29 @@ func (tb *table) QueryContext(_ context.Context, query string, _ []driver.NamedV
 		slices.Reverse(rows)
 	}
 	rows = rows[min(int(n["OFFSET"]), len(rows)):]
-	return &result{columns: 2, rows: rows[:min(int(n["LIMIT"]), len(rows))]}, nil
+	page := rows[:min(int(n["LIMIT"]), len(rows))]
+	switch {
+	case strings.Contains(query, "@@"):
+		return &oneRow{values: []driver.Value{int64(1 + tb.skip)}}, nil
+	case strings.HasPrefix(query, "SHOW COLUMNS") && tb.serial:
+		return &oneRow{values: []driver.Value{"id", "bigint", "NO", "PRI", nil, "auto_increment"}}, nil
+	case strings.HasPrefix(query, "SELECT max"):
+		return &oneRow{values: []driver.Value{idAt(rows, len(rows)-1)}}, nil
+	case strings.HasPrefix(query, "SELECT count"):
+		return &oneRow{values: []driver.Value{int64(len(page)), idAt(page, 0), idAt(page, len(page)-1)}}, nil
+	}
+	return &result{columns: 2, rows: page}, nil
+}
+
+func idAt(rows [][]driver.Value, i int) driver.Value {
+	if len(rows) == 0 {
+		return nil
+	}
+	return rows[i][0]
+}
+
+func (tb *table) ExecContext(context.Context, string, []driver.NamedValue) (driver.Result, error) {
+	return driver.ResultNoRows, nil
 }
 
 func (tb *table) BeginTx(_ context.Context, o driver.TxOptions) (driver.Tx, error) {
@@ -122,11 +155,31 @@ type result struct {
 func (r *result) Columns() []string { return []string{"line", "id"}[:r.columns] }
 func (r *result) Close() error      { return nil }
 
+func (r *result) ColumnTypeDatabaseTypeName(i int) string { return []string{"", "BIGINT"}[i] }
+
 func (r *result) Next(dest []driver.Value) error {
 	if len(r.rows) == 0 {
 		return io.EOF
 	}
 	copy(dest, []driver.Value{r.rows[0][1], r.rows[0][0]})
 	r.rows = r.rows[1:]
+	return nil
+}
+
+// oneRow is the answer to a question about the table.
+type oneRow struct {
+	values []driver.Value
+	read   bool
+}
+
+func (r *oneRow) Columns() []string { return make([]string, len(r.values)) }
+func (r *oneRow) Close() error      { return nil }
+
+func (r *oneRow) Next(dest []driver.Value) error {
+	if r.read {
+		return io.EOF
+	}
+	r.read = true
+	copy(dest, r.values)
 	return nil
 }

@@ -18,6 +18,12 @@ func (s *source) pollByColumn(ctx context.Context, out api.Out) (more bool, err 
 	}
 	h := &s.horizon
 	if h.bound == nil {
+		if err := s.checkOrder(ctx); err != nil {
+			return false, err
+		}
+		if err := s.replaceCount(ctx, out); err != nil {
+			return false, err
+		}
 		if err := s.raiseHorizon(ctx); err != nil {
 			return false, err
 		}
@@ -65,7 +71,7 @@ func (s *source) pollByColumn(ctx context.Context, out api.Out) (more bool, err 
 
 // warnOfNulls says once per run that a table has rows which no position reaches.
 func (s *source) warnOfNulls(ctx context.Context) error {
-	if s.nullsChecked || s.query.custom != nil {
+	if s.nullsChecked || s.query.custom != nil || s.query.followsPrimaryKey() {
 		return nil
 	}
 	text := fmt.Sprintf("SELECT 1 FROM %s WHERE %s IS NULL LIMIT 1", s.query.table, s.query.column)

@@ -83,6 +83,9 @@ func TestSQLAgainstRealDatabases(t *testing.T) {
 			t.Run("writers", d.writers)
 			t.Run("ties", d.ties)
 			t.Run("collations", d.collations)
+			t.Run("primary keys", d.primaryKeys)
+			t.Run("sequences", d.sequences)
+			t.Run("counts", d.counts)
 			t.Run("verify", d.verifies)
 			t.Run("timeout", d.timesOut)
 			t.Run("restart", d.restarts)
@@ -97,7 +100,7 @@ func (d *database) bodies(t *testing.T) {
 世界', 'x', true, 0.1, 12345678.5, 12.5, '2026-01-02', '03:04:05.678', '2026-01-02 03:04:05.120', 9007199254740993),
 		(2, '', NULL, false, 100, 0.0001, 0, NULL, NULL, '2026-01-02 00:00:00', -1)`)
 	out := new(sourcetest.Out)
-	sourcetest.Start(t, sourcetest.New(t, "sql", with(d.settings, "table", "t", "enclose.by.quotes", "true"), sourcetest.Env(t)), out)
+	sourcetest.Start(t, sourcetest.New(t, "sql", with(d.settings, "table", "t", "count.rows", "true", "enclose.by.quotes", "true"), sourcetest.Env(t)), out)
 	records := out.WaitRecords(t, 2)
 	want := []string{
 		`"1","a ""b"",` + "\n" + `世界","` + d.pick("x   ", "x") + `","true","0.1","1.23456785E7","12.50000000","2026-01-02","03:04:05","2026-01-02 03:04:05.12","9007199254740993"`,
@@ -193,7 +196,7 @@ func (d *database) verifies(t *testing.T) {
 		{[]string{at, d.url + "2"}, "check the database name"},
 		{[]string{"table", "nope"}, "check the table or query"},
 	} {
-		err := d.verify(t, append([]string{"table", "t"}, c.pairs...)...)
+		err := d.verify(t, append([]string{"table", "t", "incremental.column.name", "id"}, c.pairs...)...)
 		if (err == nil) != (c.want == "") || err != nil && (!strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "hunter2")) {
 			t.Errorf("%q: got %v, want %q", c.pairs, err, c.want)
 		}

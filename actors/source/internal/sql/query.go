@@ -33,6 +33,7 @@ type query struct {
 	mode           mode
 	table, columns string
 	column         string // incremental.column.name
+	primaryKey     string // quoted; it stands in for column, and is known once the source has connected
 	text           string // custom.query as written
 	custom         *template
 	clauses        clauses // of custom, in byColumn
@@ -47,6 +48,14 @@ const (
 	tiedRows                  // at the position
 	topRow                    // the last of those after the position
 )
+
+// followsPrimaryKey reports whether the table's key must be looked up, as no column is named.
+func (q *query) followsPrimaryKey() bool {
+	return q.mode == byColumn && q.custom == nil && q.column == ""
+}
+
+// tableColumn is the incremental column of a table.
+func (q *query) tableColumn() string { return cmp.Or(q.column, q.primaryKey) }
 
 // findsTies reports whether tiedRows can be selected.
 func (q *query) findsTies() bool { return q.custom == nil || len(q.clauses.comparisons) > 0 }
@@ -76,7 +85,7 @@ func (q *query) tableAt(p position, want selection, limit int) (st statement, er
 		return st, nil
 	}
 	// The column comes last once more, since columns may lack it. The alias keeps ORDER BY unambiguous.
-	from := fmt.Sprintf("SELECT %s, %s AS sluice_position FROM %s WHERE %[2]s", q.columns, q.column, q.table)
+	from := fmt.Sprintf("SELECT %s, %s AS sluice_position FROM %s WHERE %[2]s", q.columns, q.tableColumn(), q.table)
 	operator, order := " > ", fmt.Sprintf(" ORDER BY sluice_position LIMIT %d", limit)
 	switch {
 	case want == tiedRows:
@@ -120,7 +129,7 @@ func (q *query) parseIndex(text string) (position, error) {
 // keyAmong finds the incremental column of a custom query: the one that is configured,
 // else the one that is compared with $@$, else the first.
 func (q *query) keyAmong(names []string) (int, error) {
-	wanted := cmp.Or(unquote(q.column[strings.LastIndex(q.column, ".")+1:]), q.custom.compared)
+	wanted := cmp.Or(bareName(q.column), q.custom.compared)
 	i := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, wanted) })
 	switch {
 	case len(names) == 0:
@@ -130,3 +139,8 @@ func (q *query) keyAmong(names []string) (int, error) {
 	}
 	return max(i, 0), nil
 }
+
+// bareName is the name of a column without its table and quotes.
+func bareName(column string) string { return unquote(column[strings.LastIndex(column, ".")+1:]) }
+
+func sameColumn(a, b string) bool { return strings.EqualFold(bareName(a), bareName(b)) }

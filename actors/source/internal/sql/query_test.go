@@ -34,7 +34,7 @@ func TestSQLPositionIsValidatedOrBound(t *testing.T) {
 		{pg, "select (select 1 limit 1) from (select * from t where id > $@$ limit 3) s", "1", "select (select 1 limit 1) from (select * from t where id > 1 limit 5) s ORDER BY 1 LIMIT 5 []"},
 		{my, "select * from t limit $@$, 3", "6", "select * from t limit 6, 3 []"},
 	} {
-		config, err := configOf(urlProperty, c.url, "custom.query", c.query)
+		config, err := configOf(urlProperty, c.url, "custom.query", c.query, "count.rows", "true")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -66,6 +66,8 @@ func TestSQLRefusesBadSettingsWithoutShowingPasswords(t *testing.T) {
 		{"custom.query", "select * from t where n > '$@$", "not closed"},
 		{"custom.query", "select `$@$` from t", "must stand alone"},
 		{"custom.query", "select * from t where id > $@$ limit 5 offset 5", "OFFSET would skip"},
+		{"custom.query", "select * from t limit 5 offset ($@$)", "set count.rows = true"},
+		{"custom.query", "select * from t limit $@$, 5", "set count.rows = true"},
 		{"delimiter.entry", `"`, "one character"},
 	} {
 		_, err := configOf(c.name, c.value)

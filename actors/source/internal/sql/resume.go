@@ -37,6 +37,8 @@ type cursorData struct {
 	Ties  int       `json:"ties,omitempty"` // their number, stored in place of more than storedHashesMax
 	// Mixed says that their keys are spelled differently, so the server may not take them all for equal.
 	Mixed bool `json:"mixed,omitempty"`
+	// PrimaryKey is the column of the values if none is configured.
+	PrimaryKey string `json:"primaryKey,omitempty"`
 }
 
 func (c *cursor) position() position {
@@ -71,19 +73,29 @@ func cursorAt(at api.Checkpoint) (cursor, error) {
 }
 
 func (s *source) identity() string {
-	q := &s.query
-	what := q.text
-	if q.custom == nil {
-		what = q.table
+	switch q := &s.query; {
+	case q.custom != nil:
+		return s.identityOf(q.text, q.column, q.mode)
+	case q.column != "":
+		return s.identityOf(q.table, q.column, q.mode)
 	}
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %d", s.database, what, q.column, q.mode))
+	return s.tableIdentity()
+}
+
+// tableIdentity is that of a table without a column. It is the same whether rows are counted or
+// the primary key is followed, so that each continues from the other.
+func (s *source) tableIdentity() string { return s.identityOf(s.query.table, "", byOffset) }
+
+func (s *source) identityOf(what, column string, m mode) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %d", s.database, what, column, m))
 	return fmt.Sprintf("%x/", sum[:8])
 }
 
 // streams are the stored streams of this table or query, the newest last. Those of other
 // settings are left alone, so that a mistaken change can be undone.
-func (s *source) streams() (names []string) {
-	identity := s.identity()
+func (s *source) streams() []string { return s.streamsOf(s.identity()) }
+
+func (s *source) streamsOf(identity string) (names []string) {
 	for name := range s.env.Checkpoints {
 		if strings.HasPrefix(name, identity) {
 			names = append(names, name)
@@ -104,6 +116,8 @@ func (s *source) resume() (c cursor, setAside string, err error) {
 	stored := s.streams()
 	if len(stored) > 0 {
 		c.stream = stored[len(stored)-1]
+	} else if c.Start, err = s.firstPosition(); err != nil {
+		return c, "", err
 	}
 	var st *status
 	if s.statusPath != "" {
@@ -123,7 +137,7 @@ func (s *source) resume() (c cursor, setAside string, err error) {
 		}
 		c.stream = streamFrom(st.modified.UnixNano())
 		if mark := st.Sluice; mark != nil && mark.Index == st.LastIndex {
-			if s.query.custom == nil {
+			if s.query.custom == nil && s.query.takesValueOf(mark.PrimaryKey) {
 				c.Start.Value = mark.Value
 			}
 			if strings.HasPrefix(mark.Stream, s.identity()) && len(s.env.Checkpoints[mark.Stream]) > 0 {
@@ -134,9 +148,30 @@ func (s *source) resume() (c cursor, setAside string, err error) {
 	if at := s.env.Checkpoints[c.stream]; len(at) > 0 {
 		c, err = cursorAt(at[0])
 		_, c.ahead = batching.Resume(at)
-		return c, setAside, err
 	}
-	return c, setAside, nil
+	if s.query.mode == byOffset { // a value would be stale when the primary key is followed again
+		c.cursorData = cursorData{Start: position{Rows: c.Start.Rows}}
+	}
+	return c, setAside, err
+}
+
+// firstPosition is start.from. Without that, a table that is given a column goes on from where it was without one.
+func (s *source) firstPosition() (position, error) {
+	before := s.streamsOf(s.tableIdentity())
+	if s.query.custom != nil || s.start.Value != nil || len(before) == 0 {
+		return s.start, nil
+	}
+	c, err := cursorAt(s.env.Checkpoints[before[len(before)-1]][0])
+	p := c.position()
+	if !s.query.takesValueOf(c.PrimaryKey) {
+		p.Value = nil
+	}
+	return p, err
+}
+
+// takesValueOf is false if a position is a value of primaryKey, and the source reads by another column.
+func (q *query) takesValueOf(primaryKey string) bool {
+	return primaryKey == "" || q.column == "" || sameColumn(primaryKey, q.column)
 }
 
 // backUpStatus renames the status file as the plugin does with one that it cannot use.

@@ -37,6 +37,7 @@ type source struct {
 	limit   int      // of the next query
 	horizon horizon
 	emitted emittedRows
+	order   keyOrder
 
 	nullsChecked bool
 
@@ -62,7 +63,14 @@ func (s *source) Verify(ctx context.Context) (err error) {
 	}
 	s.readOnly = true
 	defer s.disconnect()
-	if err := s.connect(ctx); err != nil {
+	err = s.connect(ctx)
+	if err == nil && s.query.mode == byColumn {
+		err = s.checkOrder(ctx)
+	}
+	if err == nil {
+		_, err = s.keyOfCount(ctx)
+	}
+	if err != nil {
 		return fmt.Errorf("%s: %w", s.database, err)
 	}
 	return nil
@@ -155,13 +163,32 @@ func (s *source) shownPosition() string {
 func (s *source) connect(ctx context.Context) error {
 	s.session, s.key, s.horizon.bound = newSession(s.server), -1, nil // it may be another server
 	s.env.Counters.OpenConnections.Store(1)
-	return s.selectRows(ctx, nextRows, 0, false, func(rows *sql.Rows) error {
-		names, err := rows.Columns()
-		if err == nil && s.query.custom != nil && s.query.mode == byColumn {
-			s.key, err = s.query.keyAmong(names)
+	if s.query.followsPrimaryKey() {
+		if err := s.findPrimaryKey(ctx); err != nil {
+			return err
 		}
+	}
+	return s.selectRows(ctx, nextRows, 0, false, s.findColumn)
+}
+
+// findColumn finds the incremental column in a result.
+func (s *source) findColumn(rows *sql.Rows) error {
+	columns, err := rows.ColumnTypes()
+	if err != nil || s.query.mode != byColumn {
 		return err
-	})
+	}
+	if s.query.custom == nil {
+		s.order.connected(columns[len(columns)-1].DatabaseTypeName(), s.query.tableColumn())
+		return nil
+	}
+	names, err := rows.Columns()
+	if err == nil {
+		s.key, err = s.query.keyAmong(names)
+	}
+	if err == nil {
+		s.order.connected(columns[s.key].DatabaseTypeName(), names[s.key], s.query.custom.compared)
+	}
+	return err
 }
 
 func (s *source) disconnect() {
@@ -290,7 +317,7 @@ func (s *source) Settled(at api.Checkpoint) {
 func (s *source) copyToStatus(at api.Checkpoint) error {
 	c, err := cursorAt(at)
 	if err == nil {
-		err = writeStatus(&s.config, s.statusName(), c.stream, c.position())
+		err = writeStatus(&s.config, s.statusName(), c.stream, c.position(), c.PrimaryKey)
 	}
 	if err == nil {
 		err = s.statusPresence().Note()

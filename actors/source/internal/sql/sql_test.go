@@ -122,14 +122,16 @@ func TestSQLFindsTheNextRows(t *testing.T) {
 		pairs         []string
 		want, problem string
 	}{
-		"by offset":               {ids: []int{5, 1, 9}, pairs: []string{"incremental.value", "1"}, want: "1 2 |"},
+		"by offset":               {ids: []int{5, 1, 9}, pairs: []string{"count.rows", "true", "incremental.value", "1"}, want: "1 2 |"},
 		"from a value":            {ids: []int{1, 5, 9}, pairs: []string{"incremental.column.name", "id", "start.from", "4"}, want: "1 2 |"},
 		"equal keys are together": {ids: []int{1, 2, 2, 2, 2, 2, 3, 4, 4}, pairs: []string{"custom.query", query, "max.rows", "3", "batch.size", "2"}, want: "0 | 1 2 3 4 5 | 6 | 7 8 |"},
 		">= repeats nothing":      {ids: []int{0, 1, 2, 3}, pairs: []string{"custom.query", "select * from t where t.id >= $@$", "max.rows", "2"}, want: "0 | 1 2 | 3 |"},
 		"own LIMIT":               {ids: []int{1, 1, 1, 2, 2, 3}, pairs: []string{"custom.query", query + " limit 2"}, want: "0 1 2 | 3 4 5 |"},
 		"by count":                {ids: []int{1, 2, 3}, pairs: []string{"custom.query", query, "custom.query.position", "count", "max.rows", "2"}, want: "0 1 | 2 |"},
-		"max.bytes":               {ids: []int{1, 2, 3}, pairs: []string{"max.bytes", "100"}, want: "0 1 | 2 |"},
-		"a row above max.bytes":   {ids: []int{1}, pairs: []string{"max.bytes", "10"}, problem: "exceed max.bytes"},
+		"max.bytes":               {ids: []int{1, 2, 3}, pairs: []string{"count.rows", "true", "max.bytes", "100"}, want: "0 1 | 2 |"},
+		"a row above max.bytes":   {ids: []int{1}, pairs: []string{"count.rows", "true", "max.bytes", "10"}, problem: "exceed max.bytes"},
+		"no key to follow":        {ids: []int{1}, problem: "set incremental.column.name"},
+		"OFFSET, asked for":       {ids: []int{1, 2}, pairs: []string{"custom.query", "select * from t limit 1 offset $@$", "count.rows", "true", "start.from", "1"}, want: "1 |"},
 		"out of order":            {ids: []int{2, 10, 9}, pairs: []string{"custom.query", query + " order by line"}, problem: `"id" falls from 10 to 9`},
 		"text in place of an id":  {ids: []int{1}, pairs: []string{"custom.query", "select * from t where (id) > $@$"}, problem: "is not a number"},
 		"no such column":          {pairs: []string{"custom.query", query, "incremental.column.name", "t.n"}, problem: `no column "n"`},
@@ -149,7 +151,7 @@ func TestSQLFindsTheNextRows(t *testing.T) {
 
 func TestSQLShowsAnOutageAndRecovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		tb, out, env := &table{down: true}, new(sourcetest.Out), sourcetest.Env(t)
+		tb, out, env := &table{down: true, serial: true}, new(sourcetest.Out), sourcetest.Env(t)
 		tb.add(1, 2)
 		src := tb.serve(sourcetest.New(t, "sql", with(fakeSettings, "run.query.delay", "1000"), env))
 		sourcetest.Start(t, src, out)
@@ -244,7 +246,7 @@ func TestSQLContinuesFromACheckpointAsFirstStored(t *testing.T) {
 		tb := new(table)
 		tb.add(10, 20, 30)
 		for _, c := range []struct{ name, value, identity, data string }{
-			{"table", "t", "4504d84d0d0e63a7", `{"start":{"rows":1}}`},
+			{"count.rows", "true", "4504d84d0d0e63a7", `{"start":{"rows":1}}`},
 			{"incremental.column.name", "id", "ae92dfd5ad981fcc", `{"start":{"rows":0},"last":"20"}`},
 			{"custom.query", "select * from t where id > $@$", "eabb7dbe7ad773bf", `{"start":{"rows":0,"value":"10"},"last":"20"}`},
 		} {

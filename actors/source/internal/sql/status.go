@@ -37,6 +37,8 @@ type statusMark struct {
 	Index  string
 	Column string  `json:",omitempty"`
 	Value  *string `json:",omitempty"` // of a table's Column; LastIndex then counts rows
+	// PrimaryKey is the column of Value if no Column is configured.
+	PrimaryKey string `json:",omitempty"`
 }
 
 // errDamaged is wrapped by the error for a file that is no status file.
@@ -108,10 +110,10 @@ func (st *status) differsFrom(c *config, source string) string {
 }
 
 // writeStatus replaces the file, in a form that the plugin accepts.
-func writeStatus(c *config, source, stream string, p position) error {
+func writeStatus(c *config, source, stream string, p position, primaryKey string) error {
 	q := &c.query
 	st := status{SourceName: source, URL: c.urlText, LastIndex: q.index(p), Query: q.text}
-	st.Sluice = &statusMark{Stream: stream, Index: st.LastIndex, Column: q.column}
+	st.Sluice = &statusMark{Stream: stream, Index: st.LastIndex, Column: q.column, PrimaryKey: primaryKey}
 	if q.custom == nil {
 		st.Table, st.ColumnsToSelect, st.Sluice.Value = q.table, q.columns, p.Value
 	}

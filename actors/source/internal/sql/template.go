@@ -71,7 +71,11 @@ func parseTemplate(text string, postgres bool) (*template, error) {
 				return nil, errors.New("$@$ must stand alone or in a plain string such as '$@$'")
 			}
 			t.positioned = true
-			t.counted = t.counted || strings.EqualFold(previous[0], "LIMIT") || strings.EqualFold(previous[0], "OFFSET")
+			before := previous[0]
+			if before == "(" {
+				before = previous[1]
+			}
+			t.counted = t.counted || strings.EqualFold(before, "LIMIT") || strings.EqualFold(before, "OFFSET")
 			if (previous[0] == ">" || previous[0] == ">=") && identifier.MatchString(previous[1]) && t.compared == "" {
 				t.compared = unquote(previous[1])
 			}
