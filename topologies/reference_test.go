@@ -134,6 +134,9 @@ func writeProperties(b *strings.Builder, list []kinds.Property) {
 		case p.Default != "":
 			initial = code(p.Default)
 		}
+		if p.Flume != nil && p.Flume.Value != "" {
+			initial += "; " + code(p.Flume.Value) + " with `--compat flume`"
+		}
 		if p.Note != "" {
 			meaning += marks[p.Support] + " " + markdown.Replace(p.Note)
 		}

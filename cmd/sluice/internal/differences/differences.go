@@ -48,6 +48,9 @@ var sections = sync.OnceValue(func() []section {
 		{"Channels", []kinds.Category{kinds.Channel}, ofChannels()},
 		{"Sinks", []kinds.Category{kinds.Sink}, slices.Concat(ofPaths(), ofFiles(), ofOtherSinks())},
 		{"Sink groups", []kinds.Category{kinds.Processor}, ofGroups()},
+		{"Defaults of sources", []kinds.Category{kinds.Source}, ofDefaults(kinds.Source, kinds.Interceptor, kinds.Deserializer, kinds.Handler)},
+		{"Defaults of channels", []kinds.Category{kinds.Channel}, ofDefaults(kinds.Channel)},
+		{"Defaults of sinks", []kinds.Category{kinds.Sink}, ofDefaults(kinds.Sink, kinds.Serializer, kinds.HBaseSerializer)},
 	}
 })
 

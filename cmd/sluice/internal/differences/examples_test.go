@@ -75,8 +75,11 @@ var examples = map[string]struct{ meets, avoids string }{
 	"a completed file grows": {
 		"spooldir", "",
 	},
-	"a symbolic link whose owner does not own its target": {
+	"`followSymlinks` is not set": {
 		"spooldir", "spooldir r.followSymlinks=always",
+	},
+	"`verify-hostname` is not set": {
+		"k.hostname=localhost k.port=1 k.ssl=true k.type=avro", "k.hostname=localhost k.port=1 k.type=avro",
 	},
 	"a line of exactly `maxLineLength`": {
 		"spooldir", "spooldir r.deserializer=avro",

@@ -151,15 +151,6 @@ func ofFileSources() []difference {
 		},
 		{
 			kinds:    "spooldir",
-			when:     "a symbolic link whose owner does not own its target",
-			flume:    "follow it",
-			sluice:   "skips it",
-			restored: true,
-			remedy:   "set `followSymlinks = always`",
-			at:       without(setting("followSymlinks", "")),
-		},
-		{
-			kinds:    "spooldir",
 			when:     "a line of exactly `maxLineLength`",
 			flume:    "add an empty event",
 			sluice:   "makes one event",
