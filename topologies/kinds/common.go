@@ -99,6 +99,7 @@ var clientTLS = with([]Property{
 	{Name: "truststore", Type: Path, Meaning: "The file with trusted certificates; the default is the system's.", Support: Noted, Note: truststoreNote},
 	{Name: "truststore-password", Type: String, Meaning: "The password of the truststore; a PEM file has none."},
 	{Name: "truststore-type", Type: Enum, Default: "JKS", Values: []string{"JKS", "PKCS12", "PEM"}, Meaning: "The format of the truststore.", Support: Noted, Note: truststoreNote},
-	{Name: "verify-hostname", Type: Bool, Default: "false", Meaning: "Whether to verify the certificate's host name. Flume has no such property and never verifies it."},
+	{Name: "verify-hostname", Type: Bool, Default: "true", Needs: "ssl", Meaning: "Whether the server's certificate must be for hostname.",
+		Flume: &FlumeDefault{"false", "send events to a server whose certificate is for any other host"}},
 	{Name: "trust-all-certs", Type: Bool, Default: "false", Meaning: "Whether to accept any certificate, even a forged one."},
 }, tlsLimits...)

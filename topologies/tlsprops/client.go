@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
-	"sync"
 
 	"github.com/sluicehq/sluice/internal/security/keystores"
 	"github.com/sluicehq/sluice/internal/security/trust"
@@ -15,8 +13,8 @@ import (
 )
 
 // Client reads the settings of a sink that connects to host; nil when it is to speak
-// plain TCP. log is told of a certificate that is taken though it is of another host.
-func Client(s topologies.Settings, host string, log *slog.Logger) (*tls.Config, error) {
+// plain TCP.
+func Client(s topologies.Settings, host string) (*tls.Config, error) {
 	if !s.Bool("ssl") {
 		return nil, nil
 	}
@@ -26,7 +24,7 @@ func Client(s topologies.Settings, host string, log *slog.Logger) (*tls.Config, 
 		if err != nil {
 			return nil, err
 		}
-		trustOnly(config, trusted, s.Bool("verify-hostname"), log)
+		trustOnly(config, trusted, s.Bool("verify-hostname"))
 	}
 	limitVersions(s, config)
 	return config, s.Err()
@@ -59,27 +57,18 @@ func truststore(s topologies.Settings) (*x509.CertPool, error) {
 	return trusted, nil
 }
 
-// trustOnly checks who has signed a server's certificate: trusted, or the system's where
-// it is nil. As in Flume it may be of any host, unless named is true: sinks reach
-// collectors by address, alias or load balancer.
-func trustOnly(config *tls.Config, trusted *x509.CertPool, named bool, log *slog.Logger) {
+// trustOnly accepts a certificate for config.ServerName that is signed by trusted, or by one of
+// the system's CAs where that is nil. Unless named is true, it may be for any host.
+func trustOnly(config *tls.Config, trusted *x509.CertPool, named bool) {
 	host := config.ServerName
-	var tell sync.Once
 	config.InsecureSkipVerify = true // what follows takes its place
 	config.VerifyConnection = func(state tls.ConnectionState) error {
 		chains, err := trust.Chains(state.PeerCertificates, trusted)
-		if err != nil {
+		if err != nil || !named {
 			return err
 		}
-		first := state.PeerCertificates[0]
-		err = trust.Host(chains, host)
-		if named {
-			return err
-		}
-		if err != nil && len(first.DNSNames)+len(first.IPAddresses) > 0 { // keytool names no host unless told to
-			tell.Do(func() {
-				log.Warn("the server's certificate does not match the host name, and verify-hostname = true", "err", err)
-			})
+		if err := trust.Host(chains, host); err != nil {
+			return fmt.Errorf("%w; set hostname to a name that the certificate has, or accept any host with verify-hostname = false", err)
 		}
 		return nil
 	}

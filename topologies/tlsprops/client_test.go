@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
-	"log/slog"
 	"math/big"
 	"net"
 	"os"
@@ -48,38 +47,38 @@ func shakeHands(client *tls.Config, own tls.Certificate) error {
 	return tls.Client(near, client).Handshake()
 }
 
-func TestATrustedServerMayHaveAnotherNameUnlessItsNameIsToBeVerified(t *testing.T) {
+func TestAServerNeedsACertificateForItsName(t *testing.T) {
 	own, truststore := certificateOf(t, "collector.example")
 	forged, _ := certificateOf(t, "collector.example")
 	for _, c := range []struct {
 		name, host, verify string
+		compat             bool
 		server             tls.Certificate
 		refused            string
-		warnings           int
 	}{
-		{"its name", "collector.example", "true", own, "", 0},
-		{"an address", "10.0.0.7", "false", own, "", 1},
-		{"an alias", "logs.example", "false", own, "", 1},
-		{"an alias, verified", "logs.example", "true", own, "not logs.example", 0},
-		{"signed by another", "collector.example", "false", forged, "unknown authority", 0},
+		{name: "its name", host: "collector.example", server: own},
+		{name: "an address", host: "10.0.0.7", server: own, refused: "verify-hostname = false"},
+		{name: "an alias", host: "logs.example", server: own, refused: "not logs.example"},
+		{name: "an alias, not verified", host: "logs.example", verify: "false", server: own},
+		{name: "an alias, as Flume", host: "logs.example", compat: true, server: own},
+		{name: "an alias, verified as Flume", host: "logs.example", verify: "true", compat: true, server: own, refused: "not logs.example"},
+		{name: "signed by another", host: "collector.example", verify: "false", server: forged, refused: "unknown authority"},
 	} {
-		t.Run(c.name, func(t *testing.T) {
-			var log strings.Builder
-			config, err := tlsprops.Client(topologies.SettingsOf(kinds.Sink, "avro", map[string]string{
-				"ssl": "true", "truststore": truststore, "verify-hostname": c.verify,
-			}), c.host, slog.New(slog.NewTextHandler(&log, nil)))
-			if err != nil {
-				t.Fatal(err)
-			}
-			for range 2 {
-				err := shakeHands(config, c.server)
+		for _, kind := range []string{"avro", "thrift"} {
+			t.Run(kind+", "+c.name, func(t *testing.T) {
+				texts := map[string]string{"ssl": "true", "truststore": truststore}
+				if c.verify != "" {
+					texts["verify-hostname"] = c.verify
+				}
+				config, err := tlsprops.Client(topologies.SettingsOf(kinds.Sink, kind, texts).WithCompat(c.compat), c.host)
+				if err != nil {
+					t.Fatal(err)
+				}
+				err = shakeHands(config, c.server)
 				if (err == nil) != (c.refused == "") || err != nil && !strings.Contains(err.Error(), c.refused) {
 					t.Errorf("got %v, want %q", err, c.refused)
 				}
-			}
-			if n := strings.Count(log.String(), "does not match the host name"); n != c.warnings {
-				t.Errorf("%d warnings, want %d: %s", n, c.warnings, &log)
-			}
-		})
+			})
+		}
 	}
 }

@@ -162,7 +162,7 @@ func TestAnAvroSinkFindsTheOrderOfCompressionAndTLS(t *testing.T) {
 	} {
 		a := newAgent(t)
 		a.wrap = wrap
-		s, err := kindtest.Maker("avro", a.settings("compression-type", "DEFLATE", "ssl", "true", "truststore", store, "truststore-password", "changeit"))(
+		s, err := kindtest.Maker("avro", a.settings("compression-type", "DEFLATE", "ssl", "true", "truststore", store, "truststore-password", "changeit", "verify-hostname", "false"))(
 			sink.Env{Log: slog.New(slog.DiscardHandler), Counters: new(sink.Counters)})
 		if err != nil {
 			t.Fatal(err)

@@ -84,7 +84,7 @@ func readRPCSettings(s topologies.Settings, env api.Env) (r rpcSettings, err err
 		address: net.JoinHostPort(strings.Trim(s.String("hostname"), " \t[]"), strconv.Itoa(s.Int("port"))),
 		connect: rpcTimeout(s.Duration("connect-timeout")), request: rpcTimeout(s.Duration("request-timeout")), reset: s.Duration("reset-connection-interval"),
 	}
-	if r.tls, err = tlsprops.Client(s, s.String("hostname"), env.Log); err != nil {
+	if r.tls, err = tlsprops.Client(s, s.String("hostname")); err != nil {
 		return r, err
 	}
 	return r, s.Err()
