@@ -44,7 +44,9 @@ type Value struct {
 }
 
 // Shown is the text as a message may show it.
-func (v Value) Shown() string {
+func (v Value) Shown() string { return redact.Paths(v.withoutSecrets()) }
+
+func (v Value) withoutSecrets() string {
 	if v.Secret {
 		return "***"
 	}

@@ -4,10 +4,8 @@ package diagnostics
 
 import (
 	"errors"
-	"regexp"
 	"runtime"
 	"runtime/debug"
-	"strings"
 
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/deploy"
@@ -62,24 +60,11 @@ func Describe(version string, origins []config.Origin, brokerConfigs map[string]
 	return s
 }
 
-var (
-	urlQuery   = regexp.MustCompile(`(?i)\bhttps?\\?://[^\s?"]*\?[^\s"]*[^\s"',}]`)
-	queryValue = regexp.MustCompile(`=[^&]+`)
-)
-
-// maskQueries hides every value in the queries of HTTP URLs. A secret may have any name, and a
-// debug bundle goes to strangers.
-func maskQueries(text string) string {
-	return urlQuery.ReplaceAllStringFunc(text, func(url string) string {
-		path, query, _ := strings.Cut(url, "?")
-		return path + "?" + queryValue.ReplaceAllLiteralString(query, "="+mask)
-	})
-}
-
 func maskValues(values map[string]string) map[string]string {
 	masked := make(map[string]string, len(values))
 	for name, value := range values {
-		if masked[name] = maskQueries(topologies.Redact(value)); topologies.IsSecret(name) {
+		masked[name] = topologies.Value{Text: value}.Shown()
+		if topologies.IsSecret(name) {
 			masked[name] = mask
 		}
 	}
@@ -99,7 +84,7 @@ func Definitions(deployments *deploy.Deployments) ([]deploy.Definition, error) {
 		}
 		m := deploy.Definition{Name: deployed.Name, Agent: d.Agent, Lenient: d.Lenient, Compat: d.Compat, Properties: maskValues(d.Properties)}
 		for _, f := range d.Files {
-			m.Files = append(m.Files, deploy.File{Name: topologies.Redact(f.Name), Text: maskQueries(topologies.MaskFile(f.Text))})
+			m.Files = append(m.Files, deploy.File{Name: topologies.Redact(f.Name), Text: topologies.MaskFile(f.Text)})
 		}
 		masked = append(masked, m)
 	}

@@ -54,17 +54,18 @@ func NewSource(lines []string) Source {
 // Len is the number of lines.
 func (s Source) Len() int { return len(s.lines) }
 
-// Line returns line n, from 1, without its secrets.
+// Line returns line n, from 1, without its secrets and the paths of its HTTP URLs.
 func (s Source) Line(n int) string {
 	line, cached := s.shown[n]
 	if !cached {
-		line = s.mask(n)
+		line = Paths(s.WithoutSecrets(n))
 		s.shown[n] = line
 	}
 	return line
 }
 
-func (s Source) mask(n int) string {
+// WithoutSecrets is Line with the paths.
+func (s Source) WithoutSecrets(n int) string {
 	line := s.raw(n)
 	at, secret := s.secretAt(n)
 	if s.continuesSecret(n) || keyBody.MatchString(line) {

@@ -67,7 +67,7 @@ func Text(text string) string {
 	if !strings.ContainsAny(text, "@=:-") {
 		return text
 	}
-	text = URLs(text)
+	text = hideTokensInPaths(URLs(text))
 	for _, form := range inText {
 		text = hide(form, text)
 	}

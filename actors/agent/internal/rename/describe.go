@@ -86,7 +86,7 @@ func settingsHash(kind string, s topologies.Settings) string {
 		case name == "type", name == "channel", name == "channels", strings.HasPrefix(name, "selector."):
 		case PlacedByHost(name, v):
 		default:
-			lines = append(lines, topologies.MaskFile(name+" = "+v.Shown()))
+			lines = append(lines, topologies.MaskForDigest(name, v))
 		}
 	}
 	return hash(lines...)

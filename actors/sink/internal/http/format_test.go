@@ -62,7 +62,7 @@ func TestHeadersAreSentAndNeverQuoted(t *testing.T) {
 		r.want("Authorization", r.last["Authorization"], "Bearer t0ps3cret")
 		r.want("Cookie", r.last["Cookie"], "id=c00kie; x=y")
 		r.want("Content-Type", r.last["Content-Type"], "text/csv")
-		if want := "http://service/in returned HTTP status 401: who is *** with ***?; check token or headers"; err == nil || err.Error() != want {
+		if want := "http://service/*** returned HTTP status 401: who is *** with ***?; check token or headers"; err == nil || err.Error() != want {
 			t.Errorf("%s: got %v, want %s", format, err, want)
 		}
 	}
@@ -113,4 +113,13 @@ func FuzzAnEventStaysOneElement(f *testing.F) {
 			t.Errorf("%q arrived as %q", body, text)
 		}
 	})
+}
+
+func TestATokenInThePathIsNeverQuoted(t *testing.T) {
+	r := newRig(t, "endpoint", "http://service/hooks/webhooktoken")
+	r.status, r.text = always(http.StatusNotFound), "cannot POST /hooks/webhooktoken: webhooktoken is unknown"
+	want := "http://service/*** returned HTTP status 404: cannot POST ***: *** is unknown"
+	if err := r.deliver("a"); err == nil || err.Error() != want {
+		t.Errorf("got %v, want %s", err, want)
+	}
 }

@@ -28,7 +28,7 @@ type httpSink struct {
 
 type httpSettings struct {
 	endpoint            string
-	shown               string // endpoint without credentials and query
+	shown               string // endpoint without its secrets
 	contentType, accept string
 	connect, request    time.Duration
 	rollback, backoff   statuses
@@ -61,7 +61,7 @@ func readHTTPSettings(s topologies.Settings, env api.Env) (httpSettings, error) 
 		s.Fail("endpoint", "it must be a URL such as http://host:8080/path")
 		return h, s.Err()
 	}
-	h.shown = u.Scheme + "://" + u.Host + u.EscapedPath()
+	h.shown = httpheader.Shown(u)
 	if port, err := strconv.Atoi(u.Port()); u.Hostname() == "" || u.Port() != "" && (err != nil || port < 1 || port > 65535) {
 		s.Fail("endpoint", "it needs a host, and a port from 1 to 65535 if it has one")
 	}

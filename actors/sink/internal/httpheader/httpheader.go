@@ -93,9 +93,27 @@ func Hide(text string, configured http.Header, endpoint *url.URL) string {
 	return text
 }
 
-// urlSecrets returns the query and the credentials of u, both as sent and decoded.
+// Shown is an endpoint as messages name it. Its path may hold a token, as that of a webhook does.
+func Shown(u *url.URL) string {
+	switch u.Path {
+	case "", "/", "/v1/logs": // OTLP's own
+		return u.Scheme + "://" + u.Host + u.Path
+	}
+	return u.Scheme + "://" + u.Host + "/***"
+}
+
+// tokenMin is the length from which a part of a path is hidden also where it stands alone.
+// Shorter ones, such as "events", are words of the server's message too.
+const tokenMin = 8
+
+// urlSecrets returns the path, the query and the credentials of u, both as sent and decoded.
 func urlSecrets(u *url.URL) []string {
-	secrets := []string{u.RawQuery}
+	secrets := []string{u.RawQuery, u.Path, u.EscapedPath()}
+	for part := range strings.SplitSeq(u.Path, "/") {
+		if len(part) >= tokenMin {
+			secrets = append(secrets, part)
+		}
+	}
 	for _, values := range u.Query() {
 		for _, value := range values {
 			secrets = append(secrets, value, url.QueryEscape(value))

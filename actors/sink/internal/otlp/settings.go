@@ -18,7 +18,7 @@ import (
 
 type settings struct {
 	url      string // its query may hold a secret
-	shown    string // without the query
+	shown    string // without its secrets
 	encoding otlp.Encoding
 	gzip     bool
 	header   http.Header
@@ -52,7 +52,7 @@ func readSettings(s topologies.Settings) (c settings, err error) {
 	if u == nil {
 		return c, s.Err()
 	}
-	c.url, c.shown = u.String(), u.Scheme+"://"+u.Host+u.EscapedPath()
+	c.url, c.shown = u.String(), httpheader.Shown(u)
 	if u.Scheme == "https" {
 		if c.tls, err = tlsprops.MutualHTTPS(s); err != nil {
 			return c, err
