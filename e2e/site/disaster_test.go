@@ -216,7 +216,9 @@ func (d *disasters) checkRecovery(r report, last items) {
 	got := d.readInventory(d.active)
 	d.must("the inventory is the original's", r.checkItems(got, d.known.items, last))
 	d.must("a recovery begins a generation", got.succeeds(last))
-	d.must("delegation tokens are as before", eventually(d.ctx, func(ctx context.Context) error { return d.tokens.checkLogins(ctx, d.active) }))
+	d.must("no delegation token outlasts a possible loss", eventually(d.ctx, func(ctx context.Context) error {
+		return d.tokens.checkRecovered(ctx, d.active, got.lineage)
+	}))
 	d.shop.allowRepeats(r)
 	d.checkRecords(r)
 	d.must("no record and no group is in an offset gap", eventually(d.ctx, d.checkGaps))

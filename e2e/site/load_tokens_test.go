@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
 )
 
 // jobSpan is how long the token of a short job lasts.
@@ -87,7 +88,27 @@ func (j *tokenJobs) checkLogins(ctx context.Context, c *cluster) error {
 	return nil
 }
 
-// tokensBeforeDisasters returns a token that each recovery must keep, and one that none may bring back.
+// checkRecovered wants c to refuse the lasting token too, unless only promotions have led to it:
+// any other recovery may have lost a revocation. A new token must work.
+func (j *tokenJobs) checkRecovered(ctx context.Context, c *cluster, generations lineage.Lineage) error {
+	ended := slices.ContainsFunc(generations, func(g lineage.Generation) bool {
+		return g.Cause != lineage.Promotion && g.Began.After(j.lasting.IssueTimestamp)
+	})
+	if !ended {
+		return j.checkLogins(ctx, c)
+	}
+	fresh, err := c.Admin().CreateDelegationToken(ctx, kadm.CreateDelegationToken{})
+	if err != nil {
+		return err
+	}
+	for _, old := range []kadm.DelegationToken{j.lasting, j.expired} {
+		err = errors.Join(err, (&tokenJobs{lasting: fresh, expired: old}).checkLogins(ctx, c))
+	}
+	_, removal := c.Admin().ExpireDelegationToken(ctx, fresh.HMAC, -time.Millisecond)
+	return errors.Join(err, removal)
+}
+
+// tokensBeforeDisasters returns a valid token, and one that no recovery may bring back.
 func tokensBeforeDisasters(s *site) *tokenJobs {
 	j, admin := &tokenJobs{site: s}, s.cluster.Admin()
 	s.must("create and expire delegation tokens", eventually(s.ctx, func(ctx context.Context) (err error) {

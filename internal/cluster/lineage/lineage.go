@@ -86,6 +86,17 @@ func (l Lineage) Has(id string) bool {
 	return slices.ContainsFunc(l, func(g Generation) bool { return g.ID == id })
 }
 
+// Rewound is when the last generation began that may lack changes of its parent, such as the
+// revocation of a token. It is zero if there is none.
+func (l Lineage) Rewound() time.Time {
+	for _, g := range slices.Backward(l) {
+		if g.Cause != Founding && g.Cause != Promotion {
+			return g.Began
+		}
+	}
+	return time.Time{}
+}
+
 // Begin returns l with a new generation. lastVersion is the highest known version of any topology.
 func (l Lineage) Begin(id string, cause Cause, branch, now time.Time, lastVersion int) Lineage {
 	parent := l.Current()

@@ -39,6 +39,8 @@ type Token struct {
 // Expired reports whether the token's time is over.
 func (t Token) Expired(now time.Time) bool { return now.UnixMilli() >= t.ExpiryMs }
 
+func (t Token) issuedBy(then time.Time) bool { return t.IssuedMs <= then.UnixMilli() }
+
 // Names reports whether p is the token's owner, its requester or one of its renewers.
 func (t Token) Names(p security.Principal) bool { return p == t.Requester || t.mayChange(p) }
 

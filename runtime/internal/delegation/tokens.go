@@ -29,6 +29,7 @@ var ErrDisabled = refuse(kerr.DelegationTokenAuthDisabled, "delegation tokens ar
 
 var (
 	errNotFound = refuse(kerr.DelegationTokenNotFound, "the token is unknown, or has expired and was removed")
+	errRewound  = refuse(kerr.DelegationTokenExpired, "the token is from before a restore or a failover, which may have undone its revocation; create a new one")
 	errOtherKey = refuse(kerr.DelegationTokenNotFound, "the token was issued with another secret key; every node needs the same "+keySetting)
 )
 
@@ -48,6 +49,23 @@ type Tokens struct {
 
 	indexing sync.Mutex
 	index    atomic.Pointer[index]
+	rewind   atomic.Pointer[rewind]
+}
+
+// rewind caches lineage.Lineage.Rewound, since a session checks its token at each request.
+type rewind struct {
+	image *controller.Image
+	at    time.Time
+}
+
+// rewound is the time up to which all tokens are invalid.
+func (ts *Tokens) rewound() time.Time {
+	image, r := ts.metadata.Image(), ts.rewind.Load()
+	if r == nil || r.image != image {
+		r = &rewind{image, image.Lineage().Rewound()}
+		ts.rewind.Store(r)
+	}
+	return r.at
 }
 
 // New returns the tokens in metadata.
@@ -95,6 +113,7 @@ func (ts *Tokens) Create(ctx context.Context, q Request) (Token, error) {
 		return Token{}, err
 	}
 	t := ts.config.issue(q, time.Now())
+	t.IssuedMs = max(t.IssuedMs, ts.rewound().UnixMilli()+1) // this node's clock may be behind the controller's
 	return t, ts.metadata.AlterObjects(ctx, put(t, controller.ObjectAbsent))
 }
 
@@ -124,6 +143,9 @@ func checkLimits(x *index, requester security.Principal) error {
 // that is 0 or less. With an error, the result still has the ID of a token that was found.
 func (ts *Tokens) Renew(ctx context.Context, mac []byte, by security.Principal, periodMs int64) (Token, error) {
 	return ts.change(ctx, mac, func(e *entry) (Token, controller.ObjectChange, error) {
+		if e.issuedBy(ts.rewound()) {
+			return e.Token, controller.ObjectChange{}, errRewound
+		}
 		t, err := ts.config.renew(e.Token, by, periodMs, time.Now())
 		return t, put(t, e.version), err
 	})
@@ -164,7 +186,7 @@ func (ts *Tokens) change(ctx context.Context, mac []byte, decide func(*entry) (T
 func (ts *Tokens) List(ctx context.Context, matches func(Token) bool) (tokens []Token) {
 	ts.catchUp(ctx)
 	for _, e := range ts.current().entries {
-		if e.ownKey && matches(e.Token) {
+		if e.ownKey && !e.issuedBy(ts.rewound()) && matches(e.Token) {
 			tokens = append(tokens, e.Token)
 		}
 	}
@@ -180,6 +202,8 @@ func (ts *Tokens) Check(id string) (Token, error) {
 		return e.Token, errOtherKey
 	case e.Expired(time.Now()):
 		return e.Token, errExpired
+	case e.issuedBy(ts.rewound()):
+		return e.Token, errRewound
 	default:
 		return e.Token, nil
 	}

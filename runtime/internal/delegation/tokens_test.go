@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/broker/brokertest"
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
 )
 
 // lagging is the metadata of a node that sees changes only when it catches up.
@@ -85,4 +86,29 @@ func TestNodesShareTheirTokens(t *testing.T) {
 			t.Errorf("got %v and %d tokens, want %v and none", err, Stored(ref.Image()), errNotFound)
 		}
 	})
+}
+
+func TestAGenerationThatMayLackARevocationEndsAllTokens(t *testing.T) {
+	ctx, ref := t.Context(), brokertest.Start(t).Controller()
+	tokens := New(Config{key: []byte("key"), renewPeriod: time.Hour, maxLifetime: time.Hour}, ref)
+	for cause, want := range map[lineage.Cause]error{
+		lineage.Restore: errRewound, lineage.Failover: errRewound, lineage.Recovery: errRewound, lineage.Promotion: nil,
+	} {
+		old, err := tokens.Create(ctx, request)
+		must(t, err)
+		begin := controller.NewGeneration{ID: string(cause), Cause: cause, Branch: time.UnixMilli(old.IssuedMs)}
+		must(t, ref.BeginGeneration(ctx, begin, nil))
+
+		_, login := tokens.Check(old.ID)
+		_, renewal := tokens.Renew(ctx, tokens.HMAC(old.ID), renewer, -1)
+		listed := len(tokens.List(ctx, func(listed Token) bool { return listed.ID == old.ID })) == 1
+		if !errors.Is(login, want) || !errors.Is(renewal, want) || listed != (want == nil) {
+			t.Errorf("after a %s: a login gives %v, a renewal %v, and listed is %t; want %v", cause, login, renewal, listed, want)
+		}
+		fresh, err := tokens.Create(ctx, request)
+		must(t, err)
+		if _, err := tokens.Check(fresh.ID); err != nil {
+			t.Errorf("a new token after a %s: %v", cause, err)
+		}
+	}
 }

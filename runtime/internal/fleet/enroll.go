@@ -19,7 +19,7 @@ import (
 func (r *Registry) enroll(ctx context.Context, l login, hello Hello, displaced FleetHost) (_ *storedHost, warning string, err error) {
 	image := r.image()
 	old := r.hosts.get(image, l.name)
-	member, token := r.verify(image, l)
+	member, token := r.verifyJoin(image, l, hello)
 	if member && hello.Removed && hello.JoinedWith == old.value.Token { // a restore has brought it back
 		if err := r.Remove(ctx, l.name); err != nil {
 			return nil, "", err
@@ -51,10 +51,23 @@ func (r *Registry) enroll(ctx context.Context, l login, hello Hello, displaced F
 		return old.value, warning, nil
 	}
 	edit.setHost(old, &h)
+	join := audit.Event{Type: audit.Change, Principal: security.Principal(h.Principal), Host: l.address, Listener: Listener,
+		Request: "join", Resource: "Host:" + l.name, Detail: "token " + h.Token + " " + topologies.FormatLabels(h.Labels)}
+	r.node.Audit.Record(join.AsIntent())
 	err = edit.commit(ctx)
-	r.node.Audit.Record(audit.Event{Type: audit.Change, OK: err == nil, Principal: security.Principal(h.Principal), Host: l.address, Listener: Listener,
-		Request: "join", Resource: "Host:" + l.name, Detail: "token " + h.Token + " " + topologies.FormatLabels(h.Labels)})
+	join.OK = err == nil
+	r.node.Audit.Record(join)
 	return &h, warning, err
+}
+
+// verifyJoin is verify for a host that may exchange its token. One that has done so before may
+// again after a restore, which can have lost its record.
+func (r *Registry) verifyJoin(image *controller.Image, l login, hello Hello) (member bool, token row[storedToken]) {
+	member, token = r.verify(image, l)
+	if hello.JoinedWith != token.name {
+		token.value = token.value.since(r.standing().lineage.Rewound())
+	}
+	return member, token
 }
 
 // newHost returns the record of a host that has not joined under l's name, before its token is exchanged.

@@ -219,7 +219,7 @@ func (g *gateway) hello(ctx context.Context, s *session, text []byte) (*Greeting
 	}
 	defer g.admission.logins.Release()
 	generation := g.standing().generation()
-	known, token := g.verify(g.image(), s.login)
+	known, token := g.verifyJoin(g.image(), s.login, hello)
 	if err := checkGeneration(generation, hello.Generation, token.value); err != nil {
 		g.refusals.note(s.login, err.Error(), time.Now())
 		return nil, err

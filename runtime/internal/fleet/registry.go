@@ -101,6 +101,9 @@ func (r *Registry) createToken(ctx context.Context, q JoinTokenRequest, author s
 	}
 	token := Token{strings.ToLower(crand.Text()[:8]), crand.Text(), Digest(cert.value.DER)}
 	t := JoinToken{JoinTokenRequest: q, ID: token.ID, Author: author, Created: time.Now()}
+	if rewound := image.Lineage().Rewound(); !t.Created.After(rewound) { // this node's clock is behind the controller's
+		t.Created = rewound.Add(time.Millisecond)
+	}
 	if ttl > 0 {
 		t.Expires = t.Created.Add(period.JoinTokens.Of(ttl))
 	}
@@ -119,9 +122,10 @@ func (r *Registry) Tokens() []JoinToken {
 	for _, h := range r.hosts.all(image) {
 		hosts[h.value.Token]++
 	}
+	rewound := image.Lineage().Rewound()
 	for _, stored := range r.tokens.all(image) {
 		t := stored.value.JoinToken
-		t.State, t.Hosts = stored.value.state(), hosts[t.ID]
+		t.State, t.Hosts = stored.value.since(rewound).state(), hosts[t.ID]
 		list = append(list, t)
 	}
 	slices.SortFunc(list, func(a, b JoinToken) int { return a.Created.Compare(b.Created) })

@@ -107,6 +107,17 @@ func (t *storedToken) state() string {
 	return tokenValid
 }
 
+// since returns t as a cluster takes it that was rewound at that time. An older token is expired,
+// because the cluster may have lost its revocation.
+func (t *storedToken) since(rewound time.Time) *storedToken {
+	if t == nil || t.State != "" || t.Created.After(rewound) {
+		return t
+	}
+	expired := *t
+	expired.State = tokenExpired
+	return &expired
+}
+
 const anyValue = "*"
 
 // grant returns the labels of a host that asks for these. Labels decide which secrets a host gets.
