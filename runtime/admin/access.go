@@ -62,6 +62,9 @@ func (s *Server) checked(to route) http.HandlerFunc {
 		}
 		out, finished := &response{ResponseWriter: w, server: s, route: to, caller: caller, forNode: peerhttp.ForOwnUse(r)}, false
 		if to.role == httpauth.Admin && to.pattern != tapPoll {
+			if r.Method != http.MethodGet {
+				guard.Audit.Record(out.event(to.pattern, true).AsIntent())
+			}
 			// Deferred, so that a request whose handler panics is recorded too.
 			defer func() { guard.Audit.Record(out.event(to.pattern, finished)) }()
 		}

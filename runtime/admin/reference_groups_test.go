@@ -81,7 +81,7 @@ var _ = describe(map[string]routeDoc{
 	},
 	access.AuditRoute: {
 		summary: "Lines of the node's [audit log](../secure/audit.md), newest first. One request searches 16 MiB at most, so a page may be short or empty and still have `next`.",
-		query: "`q`: a part of any text of a line; `type`: login, denial, change, gap, or failed for all that is not ok; " +
+		query: "`q`: a part of any text of a line; `type`: login, denial, change, intent, gap, or failed for all that is not ok; " +
 			"`reads`: true to include the reads of the log itself; `cursor`: the previous page's next; `limit`: 50 by default, 1,000 at most",
 		response: access.AuditPage{}, errors: "400 the cursor's file has been rotated out",
 	},

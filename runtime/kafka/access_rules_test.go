@@ -272,9 +272,11 @@ func TestTheAuditLogNamesWhoAndWhatButNoValue(t *testing.T) {
 	}
 	change := audit.Event{Type: audit.Change, Principal: "User:ANONYMOUS", Host: "127.0.0.1", Listener: "PLAINTEXT", Request: "IncrementalAlterConfigs"}
 	denial := change
-	change.Resource, change.Detail = "Topic:"+s.topic, "set retention.ms: INVALID_CONFIG"
+	change.Resource = "Topic:" + s.topic
+	intent := change.AsIntent()
+	change.Detail = "set retention.ms: INVALID_CONFIG"
 	denial.Type, denial.Operation, denial.Resource = audit.Denial, "AlterConfigs", "Topic:payroll"
-	if got, want := b.audit.take(), []audit.Event{change, denial}; !slices.Equal(got, want) {
+	if got, want := b.audit.take(), []audit.Event{intent, change, denial}; !slices.Equal(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
 	}
 }

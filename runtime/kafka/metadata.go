@@ -83,6 +83,9 @@ func (h *topicHandler) createTopics(r *request, names []string) (partitions int,
 			topics = append(topics, h.automaticTopic(name))
 		}
 	}
+	if len(topics) > 0 {
+		r.recordIntent(mapped(topics, func(t controller.NewTopic) string { return topicResource(t.Name) }))
+	}
 	results, err := h.catalog.Controller().CreateTopics(ctx, topics, false)
 	for _, made := range results {
 		if made.Err == nil {

@@ -330,6 +330,7 @@ func (s *Server) serve(r *request) {
 		return
 	}
 	if s.o.Audit != nil && r.api.audit != nil {
+		r.announce()
 		r.onAnswer(r.auditChanges)
 	}
 	r.api.handle(r)

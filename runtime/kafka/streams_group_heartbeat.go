@@ -116,7 +116,9 @@ func (h *streamsHandler) createInternalTopics(r *request, missing []kmsg.TopicIn
 	}
 	ctx, cancel := context.WithTimeout(r.whileConnected(), streamsControllerWait)
 	defer cancel()
-	results, unanswered := h.catalog.Controller().CreateTopics(ctx, mapped(missing, newInternalTopic), false)
+	topics := mapped(missing, newInternalTopic)
+	r.recordIntent(mapped(topics, func(t controller.NewTopic) string { return topicResource(t.Name) }))
+	results, unanswered := h.catalog.Controller().CreateTopics(ctx, topics, false)
 	for i, t := range missing {
 		err := resultOf(results, unanswered, i)
 		if err == nil {

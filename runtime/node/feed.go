@@ -241,6 +241,11 @@ func (t *topics) make(ctx context.Context, id inprocess.Identity, name string) e
 	if err := t.authorize(id, acl.Create, name); err != nil {
 		return err
 	}
+	created := audit.Event{
+		Type: audit.Change, OK: true, Principal: id.Principal(), Host: cmp.Or(id.Host, inprocess.Host), Listener: inprocess.Listener,
+		Request: "Produce", Resource: acl.Resource{Type: acl.Topic, Name: name}.String(), Detail: "created automatically",
+	}
+	t.security.audit.Record(created.AsIntent())
 	partitions := t.cluster.Broker().Controller().Image().Shared("num.partitions", t.kafka.env.Config.Kafka.NumPartitions)
 	results, err := t.cluster.Broker().Controller().CreateTopics(ctx, []controller.NewTopic{
 		{Name: name, Partitions: int32(partitions), Factor: -1},
@@ -252,10 +257,7 @@ func (t *topics) make(ctx context.Context, id inprocess.Identity, name string) e
 		return results[0].Err
 	}
 	if results[0].Err == nil {
-		t.security.audit.Record(audit.Event{
-			Type: audit.Change, OK: true, Principal: id.Principal(), Host: cmp.Or(id.Host, inprocess.Host), Listener: inprocess.Listener,
-			Request: "Produce", Resource: acl.Resource{Type: acl.Topic, Name: name}.String(), Detail: "created automatically",
-		})
+		t.security.audit.Record(created)
 	}
 	return t.cluster.Broker().Progress.AwaitTopics(ctx, name)
 }

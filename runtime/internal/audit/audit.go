@@ -106,7 +106,7 @@ func Open(o Options) (*Log, error) {
 }
 
 // Record appends events. It is safe for concurrent use. It never waits for a login or a
-// denial. For changes it waits until they are on disk, or the disk has stalled for a
+// denial. For changes and intents it waits until they are on disk, or the disk has stalled for a
 // second, so an actor must not record them.
 func (l *Log) Record(events ...Event) {
 	if l == nil {
@@ -141,7 +141,7 @@ func (l *Log) recordBatch(events []Event, patience time.Duration) bool {
 	for _, e := range events {
 		next := l.entry(e)
 		switch w, lost := l.enqueue(next); {
-		case e.Type != Change:
+		case !e.durable():
 		case lost:
 			l.divert(next)
 		case w != nil:
@@ -180,7 +180,7 @@ func (l *Log) enqueue(e entry) (written <-chan struct{}, lost bool) {
 
 // divert copies a change that may never reach the audit log to the node's log.
 func (l *Log) divert(e entry) {
-	l.log.Error("change not confirmed in the audit log", "ok", e.OK, "principal", string(e.Principal), "host", e.Host,
+	l.log.Error("change not confirmed in the audit log", "type", e.Type, "ok", e.OK, "principal", string(e.Principal), "host", e.Host,
 		"request", e.Request, "resource", e.Resource, "detail", e.Detail)
 }
 
@@ -229,7 +229,7 @@ func (l *Log) flush(summarize, last bool) bool {
 	events, sync := uint64(0), false
 	for _, e := range batch {
 		events += max(e.Count, 1)
-		sync = sync || e.Type == Change
+		sync = sync || e.durable()
 	}
 	if lost > 0 {
 		gap := Event{Type: Gap, Detail: "events could not be written; the node's log has the changes among them"}
@@ -262,7 +262,7 @@ func (l *Log) flush(summarize, last bool) bool {
 		l.log.Error("cannot write the audit log; until it can be written, changes are logged here and other events are only counted", "err", err)
 	}
 	for _, e := range batch {
-		if err != nil && e.Type == Change {
+		if err != nil && e.durable() {
 			l.divert(e)
 		}
 	}

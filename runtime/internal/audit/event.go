@@ -14,6 +14,8 @@ const (
 	Login  Type = "login"
 	Denial Type = "denial"
 	Change Type = "change"
+	// Intent is on disk before a change is tried, so that a crash cannot hide who made it.
+	Intent Type = "intent"
 	// Gap is written by the log itself, where events are missing.
 	Gap Type = "gap"
 )
@@ -41,6 +43,15 @@ const (
 
 // changedSomething tells the events that are exempt from the rate limit.
 func (e Event) changedSomething() bool { return e.Type == Change && e.OK }
+
+// durable tells the events that Record waits for.
+func (e Event) durable() bool { return e.Type == Change || e.Type == Intent }
+
+// AsIntent returns the event that announces the change e.
+func (e Event) AsIntent() Event {
+	e.Type, e.OK = Intent, true
+	return e
+}
 
 // bounded returns e with its texts truncated, and holding on to no request buffer.
 func (e Event) bounded() Event {

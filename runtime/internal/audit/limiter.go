@@ -25,7 +25,16 @@ type budget struct {
 	over  uint64 // events of this window for which no line was left
 }
 
-// limiter decides which logins, denials and failed changes get a line, and counts the others.
+// spend reports whether a line is left, and counts the event if not.
+func (b *budget) spend(now time.Time) bool {
+	left := b.lines.AllowN(now, 1)
+	if !left {
+		b.over++
+	}
+	return left
+}
+
+// limiter decides which logins, denials, intents and failed changes get a line, and counts the others.
 type limiter struct {
 	budgets map[class]*budget
 	// repeats counts how often an event recurred in this window. A key costs a line, which
@@ -47,6 +56,9 @@ func (l *limiter) budget(e Event) *budget {
 
 // admit reports whether e gets a line of its own.
 func (l *limiter) admit(e Event, now time.Time) bool {
+	if e.Type == Intent { // a repeat may be the one that a crash follows
+		return l.budget(e).spend(now)
+	}
 	if host, _, err := net.SplitHostPort(e.Host); err == nil {
 		e.Host = host // each reconnection has another port
 	}
@@ -54,9 +66,7 @@ func (l *limiter) admit(e Event, now time.Time) bool {
 		l.repeats[e] = n + 1
 		return false
 	}
-	b := l.budget(e)
-	if !b.lines.AllowN(now, 1) {
-		b.over++
+	if !l.budget(e).spend(now) {
 		return false
 	}
 	l.repeats[e] = 0

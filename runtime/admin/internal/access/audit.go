@@ -52,8 +52,8 @@ func ParseAuditQuery(v url.Values) (audit.Query, error) {
 	q, err := paging.Parse[AuditLine](v, nil)
 	kind, reads := audit.Type(v.Get("type")), v.Get("reads") == "true"
 	const failed = "failed"
-	if !slices.Contains([]audit.Type{"", audit.Login, audit.Denial, audit.Change, audit.Gap, failed}, kind) {
-		err = fmt.Errorf("type=%.32q: want login, denial, change, gap or failed", kind)
+	if !slices.Contains([]audit.Type{"", audit.Login, audit.Denial, audit.Change, audit.Intent, audit.Gap, failed}, kind) {
+		err = fmt.Errorf("type=%.32q: want login, denial, change, intent, gap or failed", kind)
 	}
 	return audit.Query{Limit: q.Limit, Cursor: v.Get("cursor"), Match: func(l audit.Line) bool {
 		if !reads && l.Intact && l.OK && strings.HasPrefix(l.Request, AuditRoute) {

@@ -123,6 +123,9 @@ func (r *Registry) do(ctx context.Context, caller httpauth.Caller, q registry.Re
 		result, err := r.read(ctx, caller, q)
 		retry := true
 		if len(result.Records) > 0 && err == nil {
+			if !changing {
+				r.o.Access.Audit.Record(changeEvent(caller, q, result.Subject).AsIntent())
+			}
 			changing = true
 			result.Body, err = r.write(ctx, caller, q)
 			retry = q.Method != http.MethodDelete // a second one of "latest" would delete another version
@@ -135,12 +138,18 @@ func (r *Registry) do(ctx context.Context, caller httpauth.Caller, q registry.Re
 			continue
 		}
 		if changing {
-			r.o.Access.Audit.Record(audit.Event{
-				Type: audit.Change, OK: err == nil, Principal: caller.Principal, Host: caller.Host, Listener: listener,
-				Request: q.Method + " " + q.URI, Resource: "Subject:" + result.Subject, Detail: outcome(result.Body, err),
-			})
+			change := changeEvent(caller, q, result.Subject)
+			change.OK, change.Detail = err == nil, outcome(result.Body, err)
+			r.o.Access.Audit.Record(change)
 		}
 		return result.Body, err
+	}
+}
+
+func changeEvent(caller httpauth.Caller, q registry.Request, subject string) audit.Event {
+	return audit.Event{
+		Type: audit.Change, Principal: caller.Principal, Host: caller.Host, Listener: listener,
+		Request: q.Method + " " + q.URI, Resource: "Subject:" + subject,
 	}
 }
 

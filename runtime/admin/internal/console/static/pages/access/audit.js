@@ -7,7 +7,7 @@ import { needsAdmin, session } from '../../lib/session.js';
 import { table } from '../../lib/table.js';
 import { badge, button, emptyState, errorState, loading, messageOf, notice, snippet } from '../../lib/ui.js';
 
-const types = [['', 'All events'], ['change', 'Changes'], ['login', 'Logins'], ['denial', 'Denials'], ['failed', 'All that failed'], ['gap', 'Gaps']];
+const types = [['', 'All events'], ['change', 'Changes'], ['intent', 'Intents'], ['login', 'Logins'], ['denial', 'Denials'], ['failed', 'All that failed'], ['gap', 'Gaps']];
 
 /** @param {import('../../lib/router.js').Page} page @param {HTMLElement} root */
 export function mountAudit(page, root) {
