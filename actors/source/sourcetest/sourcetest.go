@@ -62,7 +62,7 @@ func Env(t testing.TB) source.Env {
 // New makes a source of kind, or ends the test.
 func New(t testing.TB, kind string, settings map[string]string, env source.Env) source.Source {
 	t.Helper()
-	src, err := source.New(topologies.SettingsOf(kinds.Source, kind, settings), env)
+	src, err := source.New(topologies.SettingsOf(kinds.Source, kind, settings).WithCompat(env.Compat), env)
 	if err != nil {
 		t.Fatalf("make a %s source: %v", kind, err)
 	}

@@ -171,9 +171,11 @@ func (s *execSource) runOnce(ctx context.Context, out api.Out) error {
 		})
 	}()
 
-	s.readLines(ctx, storing, p, stdout, out)
+	rest, storing := s.readLines(ctx, storing, p, stdout, out)
+	interrupted := ctx.Err() != nil
 	err = cmd.Wait()
 	p.reaped.Store(true)
+	s.pushLast(storing, rest, out, interrupted || diedOfSignal(cmd.ProcessState))
 	close(p.ended)
 	<-p.stopped
 	cancel()
@@ -241,8 +243,9 @@ func (s *execSource) readErrors(r io.Reader) {
 	}
 }
 
-// readLines stores the lines of the command until its end.
-func (s *execSource) readLines(ctx, storing context.Context, p *execProcess, r *os.File, out api.Out) {
+// readLines stores the lines of the command until its end. It returns the collector with a last
+// line that has no newline, if there is one, and the context in which to store that.
+func (s *execSource) readLines(ctx, storing context.Context, p *execProcess, r *os.File, out api.Out) (*lineCollector, context.Context) {
 	c := newLineCollector(s)
 	pushed := time.Now()
 	quiet := pushed // since when the pipe has been waited on in vain
@@ -289,11 +292,31 @@ func (s *execSource) readLines(ctx, storing context.Context, p *execProcess, r *
 			break
 		}
 	}
-	c.end()
+	if !c.inLine() {
+		c.end()
+	}
 	for c.count() > 0 {
 		push()
 	}
+	return c, storing
 }
+
+// pushLast stores a last line without newline. If the command was killed, the rest of that line
+// died with it, and the event says so.
+func (s *execSource) pushLast(storing context.Context, c *lineCollector, out api.Out, killed bool) {
+	if killed && c.inLine() {
+		c.truncated = true
+		s.counters.Truncated.Add(1)
+		s.log.Warn("command was ended within a line; its last event has the header truncated", "command", s.argv[0])
+	}
+	c.end()
+	for c.count() > 0 {
+		s.push(storing, c, out)
+	}
+}
+
+// diedOfSignal also knows how a shell reports that of its child.
+func diedOfSignal(state *os.ProcessState) bool { return state.ExitCode() < 0 || state.ExitCode() > 128 }
 
 // push hands the lines collected over, however long the channel is full. It does
 // not wait until they are on disk: nobody is told, and the next lines come

@@ -23,6 +23,8 @@ type lineCollector struct {
 	torn  []byte
 	skip  bool // the next character is dropped if it is \n
 	born  bool // something was read
+
+	truncated bool // the last line lacks its end
 }
 
 func newLineCollector(s *execSource) *lineCollector {
@@ -117,6 +119,9 @@ func (c *lineCollector) line() {
 	c.last, c.split = len(c.text), false
 }
 
+// inLine says that the last line is not complete.
+func (c *lineCollector) inLine() bool { return len(c.text) > c.last || len(c.torn) > 0 }
+
 // end makes a line of what is left.
 func (c *lineCollector) end() {
 	c.add(c.torn)
@@ -142,6 +147,9 @@ func (c *lineCollector) batch(n int) *record.Slab {
 			batch.Append(body)
 		}
 		start = end
+	}
+	if c.truncated && n == len(c.ends) {
+		batch.SetHeader(n-1, "truncated", []byte("true"))
 	}
 	return batch
 }

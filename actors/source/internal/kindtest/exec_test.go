@@ -289,3 +289,14 @@ func TestExecJoinsLines(t *testing.T) {
 		}
 	})
 }
+
+func TestExecMarksOnlyALineThatAKillHasCutShort(t *testing.T) {
+	for end, want := range map[string]string{"exit 1": "", "kill -9 $$": "true"} {
+		var out sourcetest.Out
+		kindtest.Running(t, "exec", &out, "shell", "/bin/sh -c", "command", `printf 'whole\nhal'; `+end)
+		got := out.WaitRecords(t, 2)
+		if got[0].Headers["truncated"] != "" || got[1].Body != "hal" || got[1].Headers["truncated"] != want {
+			t.Errorf("%s: got %v, want truncated=%q on the last event", end, got, want)
+		}
+	}
+}

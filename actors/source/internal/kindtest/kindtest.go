@@ -18,7 +18,7 @@ var FixedTime = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
 // NewSource makes a source that may be refused.
 func NewSource(kind string, settings map[string]string, env source.Env) (source.Source, error) {
-	return source.New(topologies.SettingsOf(kinds.Source, kind, settings), env)
+	return source.New(topologies.SettingsOf(kinds.Source, kind, settings).WithCompat(env.Compat), env)
 }
 
 // SetTime makes a file a number of days older than now is to the tests.

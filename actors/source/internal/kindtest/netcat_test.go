@@ -63,7 +63,7 @@ func sendLines(ctx context.Context, src source.Source, first, n int) (stored int
 	return stored, nil
 }
 
-func TestNetcatKeepsCarriageReturnsAndDropsAnUnfinishedLine(t *testing.T) {
+func TestNetcatKeepsCarriageReturnsAndRefusesAnUnfinishedLine(t *testing.T) {
 	var out sourcetest.Out
 	src, _ := kindtest.Running(t, "netcat", &out)
 	conn := kindtest.Dial(t, src)
@@ -73,11 +73,26 @@ func TestNetcatKeepsCarriageReturnsAndDropsAnUnfinishedLine(t *testing.T) {
 	for s := bufio.NewScanner(conn); s.Scan(); {
 		answers = append(answers, s.Text())
 	}
-	if want := []string{"OK", "OK", "OK"}; !slices.Equal(answers, want) {
+	if want := []string{"OK", "OK", "OK", "FAILED: the last line has no newline; end every line with one"}; !slices.Equal(answers, want) {
 		t.Errorf("answers: got %q, want %q", answers, want)
 	}
 	if got, want := out.Bodies(), []string{"one\r", "", "two"}; !slices.Equal(got, want) {
 		t.Errorf("bodies: got %q, want %q", got, want)
+	}
+}
+
+func TestNetcatKeepsALongLineAndWithoutAnswersAnUnfinishedOne(t *testing.T) {
+	var out sourcetest.Out
+	src, _ := kindtest.Running(t, "netcat", &out, "ack-every-event", "false")
+	conn := kindtest.Dial(t, src)
+	want := []string{strings.Repeat("x", 1<<20), "short", "unfinished"}
+	if _, err := fmt.Fprint(conn, strings.Join(want, "\n")); err != nil {
+		t.Fatal(err)
+	}
+	_ = conn.Close()
+	out.WaitRecords(t, len(want))
+	if got := out.Bodies(); !slices.Equal(got, want) {
+		t.Errorf("got %.20q, want %.20q", got, want)
 	}
 }
 

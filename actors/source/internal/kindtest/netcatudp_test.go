@@ -15,7 +15,7 @@ func TestNetcatUDP(t *testing.T) {
 	}})
 }
 
-func TestNetcatUDPTakesADatagramUpToItsEndOfLine(t *testing.T) {
+func TestNetcatUDPTakesAWholeDatagram(t *testing.T) {
 	var out sourcetest.Out
 	src, env := kindtest.Running(t, "netcatudp", &out, "remoteAddressHeader", "from")
 	conn, err := kindtest.Connect(t.Context(), "udp", src)
@@ -27,10 +27,10 @@ func TestNetcatUDPTakesADatagramUpToItsEndOfLine(t *testing.T) {
 		fmt.Fprint(conn, datagram)
 	}
 	got := out.WaitRecords(t, 2)
-	if !slices.Equal(out.Bodies(), []string{"one", "two"}) || got[1].Headers["from"] != "/"+conn.LocalAddr().String() {
+	if !slices.Equal(out.Bodies(), []string{"one\nrest", "two"}) || got[1].Headers["from"] != "/"+conn.LocalAddr().String() {
 		t.Errorf("got %q with %v", out.Bodies(), got[1].Headers)
 	}
-	if env.Counters.Truncated.Load() != 1 {
+	if env.Counters.Truncated.Load() != 0 {
 		t.Errorf("%d datagrams were cut", env.Counters.Truncated.Load())
 	}
 }
@@ -46,8 +46,11 @@ func TestWithFlumesDefectsNetcatUDPNamesTheSenderInTheHeaderNull(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	fmt.Fprint(conn, "one")
+	fmt.Fprint(conn, "\none\nrest")
 	if got, want := out.WaitRecords(t, 1)[0].Headers, "/"+conn.LocalAddr().String(); got["null"] != want {
 		t.Errorf("got %v, want null=%s", got, want)
+	}
+	if got := out.Bodies(); got[0] != "one" || env.Counters.Truncated.Load() != 1 {
+		t.Errorf("got %q, want only the first line, counted as truncated", got)
 	}
 }

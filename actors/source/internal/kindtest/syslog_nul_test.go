@@ -9,7 +9,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 )
 
-func TestSyslogSplitsAtNULOnlyWhenAsked(t *testing.T) {
+func TestSyslogSplitsAtNULUnlessToldNotTo(t *testing.T) {
 	const head = "<13>Oct 11 22:14:15 host "
 	const sent = head + "a\x00" + head + "b\n\x00" + head + "c\x00"
 	for _, c := range []struct {
@@ -19,7 +19,9 @@ func TestSyslogSplitsAtNULOnlyWhenAsked(t *testing.T) {
 	}{
 		{"syslogtcp", []string{"splitAtNul", "true"}, []string{"a", "b", "c"}},
 		{"multiport_syslogtcp", []string{"splitAtNul", "true", "ports", "0"}, []string{"a", "b", "c"}},
-		{"syslogtcp", nil, []string{"a\x00" + head + "b"}},
+		{"syslogtcp", nil, []string{"a", "b", "c"}},
+		{"multiport_syslogtcp", []string{"ports", "0"}, []string{"a", "b", "c"}},
+		{"syslogtcp", []string{"splitAtNul", "false"}, []string{"a\x00" + head + "b"}},
 	} {
 		var out sourcetest.Out
 		src, _ := kindtest.Running(t, c.kind, &out, c.settings...)

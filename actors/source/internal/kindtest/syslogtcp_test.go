@@ -70,6 +70,21 @@ func TestSyslogTCPDoesNotCareHowBytesArrive(t *testing.T) {
 	}
 }
 
+func TestSyslogOverTCPKeepsLongMessagesAndTheNewlinesOfFrames(t *testing.T) {
+	long := strings.Repeat("x", 100_000)
+	for _, kind := range []string{"syslogtcp", "multiport_syslogtcp"} {
+		var out sourcetest.Out
+		src, _ := kindtest.Running(t, kind, &out, "ports", "0")
+		if _, err := fmt.Fprint(kindtest.Dial(t, src), kindtest.Message(1)+long+"\n"+octets(kindtest.Message(2)+"\n"+long)); err != nil {
+			t.Fatal(err)
+		}
+		out.WaitRecords(t, 2)
+		if got := out.Bodies(); !slices.Equal(got, []string{"record 000001" + long, "record 000002\n" + long}) {
+			t.Errorf("%s: got %.30q, want two whole messages", kind, got)
+		}
+	}
+}
+
 func TestSyslogTCPNamesItsSender(t *testing.T) {
 	var out sourcetest.Out
 	src, _ := kindtest.Running(t, "syslogtcp", &out, "clientIPHeader", "ip", "clientHostnameHeader", "name")
@@ -85,10 +100,10 @@ func TestSyslogTCPSurvivesLiesAboutLengths(t *testing.T) {
 	var out sourcetest.Out
 	src, _ := kindtest.Running(t, "syslogtcp", &out)
 	conn := kindtest.Dial(t, src)
-	fmt.Fprint(conn, "9999999 <13>huge\n0 <13>zero\n-5 <13>minus\n60000 "+kindtest.Message(1))
+	fmt.Fprint(conn, "99999999 <13>huge\n0 <13>zero\n-5 <13>minus\n60000 "+kindtest.Message(1))
 	conn.Close()
 	got := out.WaitRecords(t, 4)
-	if want := []string{"9999999 <13>huge", "0 <13>zero", "-5 <13>minus", "record 000001"}; !slices.Equal(out.Bodies(), want) {
+	if want := []string{"99999999 <13>huge", "0 <13>zero", "-5 <13>minus", "record 000001"}; !slices.Equal(out.Bodies(), want) {
 		t.Errorf("got %q, want %q", out.Bodies(), want)
 	}
 	if got[3].Headers["flume.syslog.status"] != "Incomplete" {

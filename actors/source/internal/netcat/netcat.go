@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"time"
 	"unicode/utf8"
@@ -75,18 +76,48 @@ type netcatConn struct {
 func (c *netcatConn) run(ctx context.Context) {
 	in := record.GetBuffer(netcatRead)[:netcatRead]
 	defer record.PutBuffer(in)
+	conn := netio.NewLineConn(c.conn)
+	defer conn.Release()
 	for {
-		got, err := c.conn.Read(in)
-		if got > 0 {
-			c.decode(in[:got])
-			if !c.takeLines(ctx) {
-				return
-			}
+		got, err := 0, conn.Reserve(ctx, len(c.text))
+		if err == nil {
+			got, err = conn.ReadBy(in, time.Time{})
+		}
+		searched := len(c.text)
+		c.decode(in[:got])
+		// A long line is not searched from its start after every read.
+		due := len(c.text) >= c.lineMax || bytes.IndexByte(c.text[searched:], '\n') >= 0
+		if due && !c.takeLines(ctx) {
+			return
 		}
 		if err != nil {
-			return // what follows the last newline was never answered
+			c.end(ctx, err)
+			return
 		}
 	}
+}
+
+// end deals with what follows the last newline. A client that waits for answers may have died
+// within that line and send it again, so only that of another client is stored.
+func (c *netcatConn) end(ctx context.Context, readErr error) {
+	switch {
+	case len(c.text) == 0:
+	case !c.ack && readErr == io.EOF:
+		c.lines = append(c.lines[:0], c.text)
+		c.store(ctx)
+	case readErr == netio.ErrStalled:
+		c.refuse(readErr.Error())
+	default:
+		c.refuse("the last line has no newline; end every line with one")
+	}
+	c.flush()
+}
+
+// refuse tells the client and the log of a line that is not stored.
+func (c *netcatConn) refuse(why string) {
+	c.Counters.Malformed.Add(1)
+	c.Log.Warn("line refused; closing the connection", "peer", c.conn.RemoteAddr().String(), "why", why)
+	c.answer = fmt.Appendf(c.answer, "FAILED: %s\n", why)
 }
 
 // decode appends in to text, as UTF-8.
@@ -129,19 +160,21 @@ func (c *netcatConn) takeLines(ctx context.Context) bool {
 		}
 		c.store(ctx)
 		if tooLong {
-			c.Counters.Malformed.Add(1)
-			c.Log.Warn("line is longer than max-line-length; closing the connection", "peer", c.conn.RemoteAddr().String(), "limit", c.lineMax)
-			c.answer = fmt.Appendf(c.answer, "FAILED: line exceeds the maximum length (%d chars, including newline)\n", c.lineMax)
+			c.refuse(fmt.Sprintf("line exceeds the maximum length (%d chars, including newline); see max-line-length", c.lineMax))
 		}
 		answered, ended := c.flush(), ctx.Err() != nil
 		ok = !tooLong && (answered && !ended || !c.ack && (ended || finish.Begun(ctx))) // without acks, nobody resends the rest
+	}
+	if cap(c.text) > 4*netcatRead && len(rest) < len(c.text) {
+		c.text = nil // one long line does not stay
+		clear(c.lines[:cap(c.lines)])
 	}
 	c.text = append(c.text[:0], rest...)
 	return ok
 }
 
 // tooLong says whether the line that begins text, up to end or not ended yet
-// (-1), leaves no room for its newline within LineMax characters.
+// (-1), leaves no room for its newline within lineMax characters or LineMax bytes.
 func (c *netcatConn) tooLong(text []byte, end int) bool {
 	if end < 0 {
 		end = len(text)
@@ -149,7 +182,7 @@ func (c *netcatConn) tooLong(text []byte, end int) bool {
 	if end < c.lineMax {
 		return false
 	}
-	return utf8.RuneCount(text[:end]) >= c.lineMax
+	return end >= batching.LineMax || utf8.RuneCount(text[:end]) >= c.lineMax
 }
 
 // store hands the lines over together. Where that fails it tries them one by

@@ -30,14 +30,14 @@ const (
 	udpKernelBuffer = 8 << 20
 )
 
-// Datagrams reads a UDP port. Of each datagram the text before its first end of line
-// counts.
+// Datagrams reads a UDP port. A datagram counts whole, without its last newline. With Flume's
+// defects only its first line does.
 type Datagrams struct {
 	Endpoint
 	env     api.Env
 	address string
 	// Begin makes a batch, begun is told when its first datagram has come, and take makes
-	// a record of [start, end) of its buffer.
+	// records of [start, end) of its buffer.
 	Begin func(size int) *record.Slab
 	Begun func()
 	Take  func(ctx context.Context, start, end int, from netip.AddrPort)
@@ -122,15 +122,15 @@ func (u *Datagrams) add(ctx context.Context, b *record.Slab, n int, from netip.A
 	start := len(b.Buffer())
 	b.Advance(n)
 	data := b.Buffer()[start:]
-	for len(data) > 0 && data[0] == '\n' {
-		data, start = data[1:], start+1
+	if !u.env.Compat {
+		u.Take(ctx, start, start+len(bytes.TrimSuffix(data, []byte("\n"))), from)
+		return
 	}
-	end := len(b.Buffer())
-	if newline := bytes.IndexByte(data, '\n'); newline >= 0 {
-		end = start + newline
-		if newline+1 < len(data) {
-			u.env.Counters.Truncated.Add(1)
-		}
+	data = bytes.TrimLeft(data, "\n")
+	start = len(b.Buffer()) - len(data)
+	line, rest, _ := bytes.Cut(data, []byte("\n"))
+	if len(rest) > 0 {
+		u.env.Counters.Truncated.Add(1)
 	}
-	u.Take(ctx, start, end, from)
+	u.Take(ctx, start, start+len(line), from)
 }

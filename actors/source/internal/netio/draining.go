@@ -33,7 +33,8 @@ type drainingConn struct {
 	bytesMax int       // what the buffers of both ends could hold then
 	caughtUp time.Time // when such a read first emptied the socket
 	drained  bool
-	inLine   bool // the last read ended within a line
+	inLine   bool      // the last read ended within a line
+	lineDue  time.Time // until when the rest of that line is waited for
 }
 
 // begin bounds the read under way, and sends a FIN so that the sender can reconnect.
@@ -59,17 +60,17 @@ func (c *drainingConn) Read(b []byte) (int, error) {
 		n, err = c.TCPConn.Read(b)
 	}
 	c.note(n, n < len(b))
-	if c.inLine = n > 0 && b[n-1] != '\n'; c.drained {
-		_ = c.SetReadDeadline(time.Now().Add(drainLinger))
-	}
+	c.inLine = n > 0 && b[n-1] != '\n'
+	c.lineDue = time.Now().Add(drainLinger)
 	return n, err
 }
 
-// finishLine reads on to a newline, until the deadline that Read has set, so that the last event is whole.
+// finishLine reads on to a newline, until lineDue, so that the last event is whole.
 func (c *drainingConn) finishLine(b []byte) (int, error) {
 	if !c.inLine {
 		return 0, io.EOF
 	}
+	_ = c.SetReadDeadline(c.lineDue) // the reader may have set its own
 	n, err := c.TCPConn.Read(b)
 	if end := bytes.LastIndexByte(b[:n], '\n'); end >= 0 {
 		n, c.inLine = end+1, false

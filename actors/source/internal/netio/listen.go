@@ -1,5 +1,5 @@
 // Package netio is what the sources that listen share: a TCP server, a UDP reader
-// and a memory budget for requests being read.
+// and memory budgets for requests and lines being read.
 package netio
 
 import (

@@ -39,7 +39,7 @@ func NewMultiportTCP(s topologies.Settings, env api.Env) (api.Source, error) {
 		return nil, err
 	}
 	m := &multiportSyslogTCP{Endpoint: netio.NewEndpoint(), syslogOptions: newSyslogOptions(s, env, true), portHeader: s.String("portHeader")}
-	m.splitAtNul = s.Bool("splitAtNul")
+	m.nul = readNulRule(s)
 	seen := map[int]bool{}
 	for _, text := range s.List("ports") {
 		n, err := strconv.Atoi(text)

@@ -131,8 +131,7 @@ func isHost(c byte, first bool) bool {
 // parseCustom reads the line by the user's own pattern.
 func (p *syslogParser) parseCustom(line []byte, m *syslogMessage) bool {
 	c := p.custom
-	var err error
-	if c.loc, err = c.matcher.Find(line, 0, c.loc); err != nil || len(c.loc) == 0 {
+	if !c.match(line) {
 		return false
 	}
 	for g, to := range []*piece{&m.priority, &m.version, &m.stamp, &m.host, &m.body} {
@@ -147,6 +146,7 @@ func (p *syslogParser) parseCustom(line []byte, m *syslogMessage) bool {
 		return true
 	}
 	text := line[m.stamp.start:m.stamp.end]
+	var err error
 	if c.search != nil {
 		if c.text, _, err = c.search.Apply(c.text[:0], text); err != nil {
 			return true
@@ -156,6 +156,26 @@ func (p *syslogParser) parseCustom(line []byte, m *syslogMessage) bool {
 	if t, err := c.date.Parse(string(text)); err == nil {
 		m.millis, m.timed = t.UnixMilli(), true
 	}
+	return true
+}
+
+// match sets c.loc. A pattern's dot stops at a newline, so a message of several lines also
+// matches by its first one; the others then continue the body.
+func (c *compiledFormat) match(message []byte) bool {
+	const bodyEnd = 11 // in loc: the end of the fifth group
+	var err error
+	if c.loc, err = c.matcher.Find(message, 0, c.loc); err != nil || len(c.loc) > 0 {
+		return err == nil
+	}
+	first, _, several := bytes.Cut(message, []byte("\n"))
+	if !several {
+		return false
+	}
+	first = bytes.TrimSuffix(first, []byte("\r"))
+	if c.loc, err = c.matcher.Find(first, 0, c.loc); err != nil || len(c.loc) <= bodyEnd || c.loc[bodyEnd] != len(first) {
+		return false
+	}
+	c.loc[bodyEnd] = len(message)
 	return true
 }
 

@@ -24,7 +24,7 @@ func syslogParserOf(t testing.TB, multiport, compat bool, kv ...string) *syslogP
 	for pair := range slices.Chunk(kv, 2) {
 		texts[pair[0]] = pair[1]
 	}
-	s := topologies.SettingsOf(kinds.Source, "syslogtcp", texts)
+	s := topologies.SettingsOf(kinds.Source, "syslogtcp", texts).WithCompat(compat)
 	o := newSyslogOptions(s, api.Env{Compat: compat}, multiport)
 	if s.Err() != nil {
 		t.Fatal(s.Err())

@@ -25,8 +25,8 @@ const (
 type syslogOptions struct {
 	multiport            bool // multiport_syslogtcp reads more strictly and writes Priority and Version
 	compat               bool
-	splitAtNul           bool // over TCP, a NUL ends a message as a newline does
-	eventSize            int  // bytes of the longest message
+	nul                  nulRule // over TCP
+	eventSize            int     // bytes of the longest message
 	keep                 syslogKeep
 	format               customFormat
 	ipHeader, nameHeader string

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"time"
 
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
@@ -19,8 +20,6 @@ const (
 	// thousands of quiet ones take little memory.
 	syslogReadMin = 4 << 10
 	syslogReadMax = 128 << 10
-	// octetFrameMax bounds the length that RFC 6587 octet counting may announce.
-	octetFrameMax = 64 << 10
 )
 
 // syslogTCP makes a record of each line, or frame of RFC 6587, that comes in
@@ -38,7 +37,7 @@ func NewTCP(s topologies.Settings, env api.Env) (api.Source, error) {
 	}
 	t := &syslogTCP{TCPServer: netio.NewTCPServer(s.String("host"), s.Int("port"), config, env), syslogOptions: newSyslogOptions(s, env, false)}
 	t.Unacknowledged = true
-	t.splitAtNul = s.Bool("splitAtNul")
+	t.nul = readNulRule(s)
 	return t, s.Err()
 }
 
@@ -57,13 +56,14 @@ type syslogConn struct {
 	*syslogParser
 	out     api.Out
 	sender  sender
-	octets  bool              // RFC 6587 frames are understood
+	framer  framer
 	charset *charsets.Charset // of bodies that become UTF-8; nil: they stay as they are
 	// portHeader says in which header the port goes; "": in none.
 	portHeader string
 	port       []byte
 	partial    []byte
-	cutOff     bool // the source has closed the connection, perhaps within a message
+	split      bool      // the unfinished message is the rest of one that was too long
+	nulDue     time.Time // until when framer waits for a NUL; zero: it does not
 	batch      syslogBatch
 	// What of batch has been read from the connection and is not in a record
 	// yet lies in [from, end) of its buffer.
@@ -71,35 +71,38 @@ type syslogConn struct {
 }
 
 func newSyslogConn(o *syslogOptions, counters *api.Counters, out api.Out) *syslogConn {
-	return &syslogConn{syslogParser: o.newParser(counters), out: out, octets: !o.compat && !o.multiport}
+	return &syslogConn{syslogParser: o.newParser(counters), out: out, framer: framer{nul: o.nul}}
 }
 
 func (c *syslogConn) run(ctx context.Context, conn net.Conn) {
+	in := netio.NewLineConn(conn)
+	defer in.Release()
 	defer func() {
 		if c.batch.slab != nil {
 			c.batch.slab.Release()
 		}
 	}()
 	size := syslogReadMin
-	for last := false; ; {
+	var readErr error
+	for {
 		if c.batch.slab == nil {
-			c.batch = c.newBatch(len(c.partial) + size + size/4)
-			c.from = c.batch.write(c.partial).start
+			c.startBatch(c.partial, size+size/4)
+			if cap(c.partial) > 2*syslogReadMax {
+				c.partial = nil // one long message does not stay
+			}
 		}
-		c.take(last)
+		c.take(readErr)
 		if c.batch.slab.Len() > 0 {
 			if !c.send(ctx) {
 				return
 			}
 			continue // partial may hold whole messages
 		}
-		if last {
+		if endsConnection(readErr) {
 			return
 		}
-		n, err := conn.Read(c.batch.slab.Tail(size)[:size])
-		c.batch.slab.Advance(n)
-		c.begin(&c.batch)
-		last, c.cutOff = err != nil, errors.Is(err, net.ErrClosed)
+		var n int
+		n, readErr = c.read(ctx, in, size)
 		switch {
 		case n == size:
 			size = min(2*size, syslogReadMax)
@@ -109,79 +112,99 @@ func (c *syslogConn) run(ctx context.Context, conn net.Conn) {
 	}
 }
 
-// take makes records of the whole messages that have come; of all of them and
-// what is left when it is the last time. The buffer may move whenever a record
-// is made.
-func (c *syslogConn) take(last bool) {
+func endsConnection(readErr error) bool {
+	return readErr != nil && readErr != netio.ErrLate && readErr != netio.ErrStalled
+}
+
+// startBatch begins a batch with the bytes that are in no record yet, and room for more.
+func (c *syslogConn) startBatch(pending []byte, room int) {
+	c.batch = c.newBatch(len(pending) + room)
+	c.from = c.batch.write(pending).start
+}
+
+// read adds at most size bytes to the batch, which has no records.
+func (c *syslogConn) read(ctx context.Context, in *netio.LineConn, size int) (int, error) {
+	old := c.batch.slab
+	pending := old.Buffer()[c.from:]
+	if err := in.Reserve(ctx, len(pending)); err != nil {
+		return 0, err
+	}
+	// A slab that grew by itself would keep every buffer that it has outgrown.
+	if old.Size()-len(old.Buffer()) < size {
+		c.startBatch(pending, size+min(len(pending)/2, max(c.eventSize-len(pending), 0)))
+		old.Release()
+	}
+	if patience := c.framer.patience(); patience > 0 && c.nulDue.IsZero() {
+		c.nulDue = time.Now().Add(patience)
+	}
+	n, err := in.ReadBy(c.batch.slab.Tail(size)[:size], c.nulDue)
+	c.batch.slab.Advance(n)
+	c.begin(&c.batch)
+	return n, err
+}
+
+// take makes records of the whole messages that have come, and of what is left if readErr says
+// that it cannot wait. The buffer may move whenever a record is made.
+func (c *syslogConn) take(readErr error) {
+	ended := endsConnection(readErr)
+	cut := readErr == netio.ErrStalled || errors.Is(readErr, net.ErrClosed)
 	c.end = len(c.batch.slab.Buffer())
 	for c.from < c.end && c.batch.slab.Len() < batching.LineBatchMax {
 		b := c.batch.slab.Buffer()[c.from:c.end]
-		if b[0] == '\n' || b[0] == 0 && c.splitAtNul {
-			c.from++
+		if b[0] == '\n' || b[0] == 0 && c.nul != nulNever {
+			c.advance(1, false)
 			continue
 		}
-		if c.octets && isDigit(b[0]) {
-			if header, length, ok := octetFrame(b, c.eventSize); ok {
-				if !c.takeFrame(header, length, last) {
-					return
-				}
-				continue
+		if header, length, ok := octetFrame(b, c.eventSize); ok && !c.compat {
+			if !c.takeFrame(header, length, ended || cut) {
+				return
 			}
+			continue
 		}
-		newline := c.terminator(b)
-		switch {
-		case newline >= 0:
-			c.addLine(&c.batch, c.from, c.from+newline)
-			c.from += newline + 1
-		case len(b) >= c.eventSize:
-			c.add(&c.batch, c.from, c.from+c.eventSize, true)
-			c.from += c.eventSize
-		case c.cutOff && !c.compat:
+		limit := min(c.eventSize, batching.LineLimit(c.split))
+		switch length := c.framer.next(b, readErr != nil || len(b) >= limit); {
+		case length >= 0:
+			c.addLine(&c.batch, c.from, c.from+len(bytes.TrimSuffix(b[:length], []byte("\n"))))
+			c.advance(length+1, false)
+		case len(b) >= limit:
+			c.add(&c.batch, c.from, c.from+limit, true)
+			c.advance(limit, true)
+		case ended && c.compat:
+			return
+		case cut:
 			c.add(&c.batch, c.from, c.end, true)
-			c.from = c.end
-		case last && !c.compat:
+			c.advance(len(b), true)
+		case ended:
 			c.addLine(&c.batch, c.from, c.end)
-			c.from = c.end
+			c.advance(len(b), false)
 		default:
 			return
 		}
 	}
 }
 
-// terminator finds the byte that ends the first message of b; -1 if it has not come.
-func (c *syslogConn) terminator(b []byte) int {
-	if c.splitAtNul {
-		return bytes.IndexAny(b, "\n\x00")
-	}
-	return bytes.IndexByte(b, '\n')
-}
-
-// octetFrame reads the "length " before a message, which must begin with <.
-func octetFrame(b []byte, eventSize int) (header, length int, ok bool) {
-	for header < len(b) && header < 7 && isDigit(b[header]) {
-		length = length*10 + int(b[header]-'0')
-		header++
-	}
-	if b[0] == '0' || header+1 >= len(b) || b[header] != ' ' || b[header+1] != '<' {
-		return 0, 0, false
-	}
-	return header + 1, length, length <= max(octetFrameMax, eventSize)
+// advance moves past n bytes. split says that their message goes on.
+func (c *syslogConn) advance(n int, split bool) {
+	c.from += n
+	c.split = split
+	c.nulDue = time.Time{}
+	c.framer.reset()
 }
 
 // takeFrame makes a record of the frame at from; false when its end has not
-// come.
+// come, and may still.
 func (c *syslogConn) takeFrame(header, length int, last bool) bool {
 	start := c.from + header
 	end := start + length
 	if end > c.end {
 		if last {
 			c.add(&c.batch, start, c.end, true)
-			c.from = c.end
+			c.advance(c.end-c.from, true)
 		}
 		return last
 	}
-	c.from = end
-	if c.splitAtNul && c.batch.slab.Buffer()[end-1] == 0 {
+	c.advance(header+length, false)
+	if c.nul != nulNever && c.batch.slab.Buffer()[end-1] == 0 {
 		end--
 	}
 	if c.batch.slab.Buffer()[end-1] == '\n' {

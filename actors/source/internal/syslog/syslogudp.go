@@ -1,6 +1,7 @@
 package syslog
 
 import (
+	"bytes"
 	"context"
 	"net/netip"
 
@@ -10,7 +11,7 @@ import (
 	"github.com/sluicehq/sluice/topologies"
 )
 
-// syslogUDP makes a record of each datagram.
+// syslogUDP makes a record of each datagram, or of each message in one that has several.
 type syslogUDP struct {
 	netio.Datagrams
 	syslogOptions
@@ -29,12 +30,43 @@ func NewUDP(s topologies.Settings, env api.Env) (api.Source, error) {
 	u.Begun = func() { p.begin(&b) }
 	u.Take = func(ctx context.Context, start, end int, from netip.AddrPort) {
 		i := b.slab.Len()
-		p.addLine(&b, start, end)
-		if b.slab.Len() > i && u.ipHeader+u.nameHeader != "" {
+		p.addDatagram(&b, start, end)
+		for ; i < b.slab.Len() && u.ipHeader+u.nameHeader != ""; i++ {
 			u.sender(ctx, from.Addr().Unmap()).markOne(b.slab, i)
 		}
 	}
 	return u, nil
+}
+
+// addDatagram makes records of the claimed bytes [start, end).
+func (p *syslogParser) addDatagram(b *syslogBatch, start, end int) {
+	if p.compat {
+		p.addLine(b, start, end)
+		return
+	}
+	for start < end {
+		start = end - len(bytes.TrimLeft(b.slab.Buffer()[start:end], terminators))
+		rest := b.slab.Buffer()[start:end]
+		length := firstOfDatagram(rest)
+		p.addLine(b, start, start+len(bytes.TrimRight(rest[:length], terminators)))
+		start += length
+	}
+}
+
+// firstOfDatagram is the length of the first message of b with what ends it. Another one begins
+// with a priority, after a newline or a NUL.
+func firstOfDatagram(b []byte) int {
+	for at := 1; at < len(b); at++ {
+		i := bytes.IndexByte(b[at:], '<')
+		if i < 0 {
+			break
+		}
+		at += i
+		if (b[at-1] == '\n' || b[at-1] == 0) && hasPriority(b[at:]) {
+			return at
+		}
+	}
+	return len(b)
 }
 
 // sender remembers the senders it has looked up.
