@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 func TestNetcatUDP(t *testing.T) {
@@ -53,4 +55,29 @@ func TestWithFlumesDefectsNetcatUDPNamesTheSenderInTheHeaderNull(t *testing.T) {
 	if got := out.Bodies(); got[0] != "one" || env.Counters.Truncated.Load() != 1 {
 		t.Errorf("got %q, want only the first line, counted as truncated", got)
 	}
+}
+
+func TestATrickleOfDatagramsOutlastsAFullChannel(t *testing.T) {
+	tier.Medium(t)
+	var out sourcetest.Out
+	out.SetFull(true)
+	src, env := kindtest.Running(t, "netcatudp", &out)
+	conn, err := kindtest.Connect(t.Context(), "udp", src)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = conn.Close() }()
+	const sent = 25
+	pace := time.Tick(10 * time.Millisecond) // each would be a batch of its own
+	for i := range sent {
+		<-pace
+		if _, err := fmt.Fprint(conn, sourcetest.Line(i)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	out.SetFull(false)
+	if lost := env.Counters.Lost.Load(); lost > 0 {
+		t.Fatalf("lost %d of %d datagrams", lost, sent)
+	}
+	out.WaitRecords(t, sent)
 }

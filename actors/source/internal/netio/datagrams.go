@@ -20,7 +20,7 @@ import (
 const (
 	DatagramMax = 65536
 	// A batch of datagrams ends when it has udpBatchBytes or LineBatchMax
-	// records, or udpBatchTime after its first.
+	// records, or udpBatchTime after its first unless another batch still waits.
 	udpBatchBytes = 192 << 10
 	udpBatchTime  = 5 * time.Millisecond
 	// udpWaiting is how many batches wait while the channels are full. What
@@ -78,7 +78,7 @@ func (u *Datagrams) Settled(api.Checkpoint) {}
 // that nobody reads is lost without a trace.
 func (u *Datagrams) read(ctx context.Context, conn *net.UDPConn, waiting chan<- *record.Slab) error {
 	for ctx.Err() == nil {
-		batch, err := u.fill(ctx, conn)
+		batch, err := u.fill(ctx, conn, waiting)
 		n := batch.Len()
 		if n == 0 {
 			batch.Release()
@@ -98,15 +98,18 @@ func (u *Datagrams) read(ctx context.Context, conn *net.UDPConn, waiting chan<- 
 }
 
 // fill reads one batch, for which it waits at first without end.
-func (u *Datagrams) fill(ctx context.Context, conn *net.UDPConn) (*record.Slab, error) {
+func (u *Datagrams) fill(ctx context.Context, conn *net.UDPConn, waiting chan<- *record.Slab) (*record.Slab, error) {
 	b := u.Begin(udpBatchBytes + DatagramMax)
 	_ = conn.SetReadDeadline(time.Time{}) // a closed socket fails the read
 	for b.Len() < batching.LineBatchMax && len(b.Buffer()) < udpBatchBytes {
 		n, from, err := conn.ReadFromUDPAddrPort(b.Tail(DatagramMax)[:DatagramMax])
-		if err != nil {
-			if errors.Is(err, os.ErrDeadlineExceeded) {
-				err = nil
-			}
+		switch late := errors.Is(err, os.ErrDeadlineExceeded); {
+		case late && len(waiting) > 0: // tiny batches would use up the queue within a moment
+			_ = conn.SetReadDeadline(time.Now().Add(udpBatchTime))
+			continue
+		case late:
+			return b, nil
+		case err != nil:
 			return b, err
 		}
 		if b.Len() == 0 {
