@@ -40,7 +40,7 @@ type SpooledFile struct {
 	Path   string // of a local file
 	Size   int64
 	Compat bool
-	// Truncated is called with the place of a line that was cut.
+	// Truncated is called with the place of a line or blob that was cut.
 	Truncated func(pos int64)
 }
 
@@ -48,7 +48,8 @@ type SpooledFile struct {
 type Deserializing struct {
 	charset *charsets.Charset
 	policy  string // FAIL, REPLACE or IGNORE
-	Make    func(d *Deserializing, f SpooledFile) (Deserializer, error)
+	detect  bool   // no deserializer is named
+	make    func(d *Deserializing, f SpooledFile) (Deserializer, error)
 
 	lineMax int // UTF-16 code units, as Java counts
 	output  *charsets.Charset
@@ -67,7 +68,7 @@ var deserializers = map[string]func(d *Deserializing, f SpooledFile) (Deserializ
 }
 
 func NewDeserializing(settings topologies.Settings) (*Deserializing, error) {
-	d := &Deserializing{policy: strings.ToUpper(settings.String("decodeErrorPolicy"))}
+	d := &Deserializing{policy: strings.ToUpper(settings.String("decodeErrorPolicy")), detect: !settings.Has("deserializer")}
 	switch d.policy {
 	case "FAIL", "REPLACE", "IGNORE":
 	default:
@@ -87,7 +88,7 @@ func NewDeserializing(settings topologies.Settings) (*Deserializing, error) {
 		settings.Fail("deserializer", fmt.Sprintf("unknown deserializer %q; use LINE, AVRO or BLOB", typ))
 		return nil, settings.Err()
 	}
-	d.Make = deserializers[kind.Name]
+	d.make = deserializers[kind.Name]
 	own := settings.Sub("deserializer.", kind)
 	switch kind.Name {
 	case "line":
@@ -118,6 +119,19 @@ func NewDeserializing(settings topologies.Settings) (*Deserializing, error) {
 
 // KeepLongLines raises the limit on a line from Flume's default to the highest.
 func (d *Deserializing) KeepLongLines() { d.lineMax = batching.LineMax }
+
+// IsBlob says that a file is one event.
+func (d *Deserializing) IsBlob() bool { return d.blobMax > 0 }
+
+// SplitWarning is what to log when SpooledFile.Truncated is called.
+func (d *Deserializing) SplitWarning() string {
+	if d.IsBlob() {
+		return "file is larger than maxBlobLength; splitting it into several events"
+	}
+	return "line is longer than maxLineLength; splitting it into several events"
+}
+
+func (d *Deserializing) readsLines() bool { return d.lineMax > 0 }
 
 // blobMost bounds a record that is a whole file: positions in a slab are 32 bit.
 const blobMost = 2 << 30
@@ -156,6 +170,9 @@ func (b *blob) Next(_ int, limit uint64) (*record.Slab, error) {
 	}
 	batch.Advance(got)
 	batch.Mark(0, got)
+	if b.pos == 0 && n < b.Size {
+		b.Truncated(0)
+	}
 	b.pos += n
 	return batch, nil
 }

@@ -33,7 +33,7 @@ type java struct {
 
 func (d *Deserializing) readJava(source, own topologies.Settings) {
 	config, _ := jvm.ConfigFor(own, nil) // its errors are in source.Err
-	d.Make, d.java = newJavaFile, &java{batch: source.Int("batchSize")}
+	d.make, d.java = newJavaFile, &java{batch: source.Int("batchSize")}
 	d.java.spec = jvm.Spec{Config: config, Adapter: "Deserializers", Args: func(e *jvm.Encoder) {
 		e.Component(own)
 		e.Text(d.charset.Name())

@@ -1,4 +1,4 @@
-package remotedir
+package deserializer
 
 import (
 	"fmt"
@@ -19,7 +19,7 @@ type sequenceRecords struct {
 	err  error
 }
 
-func newSequenceRecords(r io.Reader) (records, error) {
+func newSequenceRecords(r io.Reader) (Deserializer, error) {
 	file, err := hadoopfile.OpenSequenceFile(r)
 	if err != nil {
 		return nil, err
@@ -41,6 +41,7 @@ func (s *sequenceRecords) Seek(pos uint64) error {
 	return nil // Next reports s.err
 }
 
+func (s *sequenceRecords) SeekFlume(int64) error  { return nil } // Flume reads no such file
 func (s *sequenceRecords) Place() (uint64, int64) { return s.pos, 0 }
 func (s *sequenceRecords) AtEnd() bool            { return s.err == io.EOF }
 

@@ -32,9 +32,10 @@ type config struct {
 	include, ignore interceptor.Matcher
 	order           string
 	pollDelay       time.Duration
+	writersUnknown  bool // the store does not show which files are open
+	quiet           time.Duration
 
 	deserializing              *deserializer.Deserializing
-	detect                     bool // no deserializer is named
 	batchSize                  int
 	fileHeader, basenameHeader string
 
@@ -54,6 +55,7 @@ func New(s topologies.Settings, env api.Env) (api.Source, error) {
 		return nil, err
 	}
 	c.origin, c.dir = at.Scheme+"://"+at.Host, path.Join("/", at.Path.Path)
+	c.writersUnknown = strings.HasSuffix(at.Scheme, "webhdfs")
 	return newSource(c, env, func() (Store, error) {
 		if err != nil {
 			return nil, fmt.Errorf("spoolDir: %w", err)
@@ -69,7 +71,7 @@ func readConfig(s topologies.Settings) config {
 		ignore:    fileio.NamePattern(s, "ignorePattern"),
 		order:     strings.ToLower(s.String("consumeOrder")),
 		pollDelay: defaultPollDelay,
-		detect:    !s.Has("deserializer"),
+		quiet:     s.Duration("quietPeriod"),
 		batchSize: max(1, s.Int("batchSize")),
 		delete:    strings.EqualFold(s.String("deletePolicy"), "immediate"),
 		rename:    s.Has("trackingPolicy") && strings.EqualFold(s.String("trackingPolicy"), "rename"),

@@ -17,10 +17,10 @@ const maxEntries = 200_000
 
 // listing is the directory at one moment.
 type listing struct {
-	wanted    []Entry         // in the order in which they are read
-	completed []Entry         // renamed after they were read
-	streams   map[string]bool // of every file, wanted or not
-	skipped   []string        // directories that were not entered
+	wanted    []Entry           // in the order in which they are read
+	completed []Entry           // renamed after they were read
+	streams   map[string]string // of every file, wanted or not, by its name
+	skipped   []string          // directories that were not entered
 	entries   int
 }
 
@@ -30,7 +30,7 @@ func (s *source) stream(file Entry) string {
 }
 
 func (s *source) list(ctx context.Context) (*listing, error) {
-	l := &listing{streams: map[string]bool{}}
+	l := &listing{streams: map[string]string{}}
 	for dirs := []string{s.dir}; len(dirs) > 0; dirs = dirs[1:] {
 		err := s.store.List(ctx, dirs[0], func(e Entry) error {
 			if l.entries++; l.entries > maxEntries {
@@ -43,7 +43,7 @@ func (s *source) list(ctx context.Context) (*listing, error) {
 			case e.Dir:
 				l.skipped = append(l.skipped, e.Path)
 			default:
-				l.streams[s.stream(e)] = true
+				l.streams[s.origin+e.Path] = s.stream(e)
 				if s.wanted(name) {
 					l.wanted = append(l.wanted, e)
 				} else if s.rename && name != s.suffix && s.wanted(strings.TrimSuffix(name, s.suffix)) {
@@ -88,5 +88,6 @@ func (s *source) sort(files []Entry) {
 // that changed settings put out of sight keeps its checkpoint.
 func (s *source) isGone(l *listing, stream string) bool {
 	below := func(dir string) bool { return strings.HasPrefix(stream, s.origin+strings.TrimSuffix(dir, "/")+"/") }
-	return !l.streams[stream] && below(s.dir) && !slices.ContainsFunc(l.skipped, below)
+	name, _, _ := parseStream(stream)
+	return l.streams[name] != stream && below(s.dir) && !slices.ContainsFunc(l.skipped, below)
 }

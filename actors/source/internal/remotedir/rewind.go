@@ -26,10 +26,14 @@ func (s *source) PlanRewind(ctx context.Context, r rewind.Request) (plan rewind.
 		taken[file.Path] = true
 	}
 	var renamed []string
+	earlier := s.earlierStreams(l)
 	for _, file := range append(l.wanted, l.completed...) {
 		var completed bool
 		file.Path, completed = strings.CutSuffix(file.Path, s.suffix)
 		name, p := s.origin+file.Path, s.files[s.stream(file)]
+		if streams := earlier[name]; len(streams) > 0 { // it has changed since it was read
+			p = s.files[streams[0]]
+		}
 		if !r.Selects(name) || p == nil && !completed {
 			continue
 		}
@@ -52,6 +56,9 @@ func (s *source) PlanRewind(ctx context.Context, r rewind.Request) (plan rewind.
 		}
 		plan.Moves = append(plan.Moves, move)
 		plan.Checkpoints = append(plan.Checkpoints, rewind.Checkpoint{Stream: s.stream(file), Gone: true})
+		for _, stream := range earlier[name] {
+			plan.Checkpoints = append(plan.Checkpoints, rewind.Checkpoint{Stream: stream, Gone: true})
+		}
 	}
 	plan.Prepare = func(ctx context.Context) error { return s.renameBack(ctx, renamed) }
 	return plan, nil

@@ -7,17 +7,20 @@ package remotedir
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
 	"math"
 	"path"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
+	"github.com/sluicehq/sluice/actors/source/internal/deserializer"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -39,6 +42,7 @@ type source struct {
 	connect  func() (Store, error)
 	store    Store
 	files    map[string]*progress // by stream
+	earlier  map[string][]string  // see earlierStreams; as of the last listing
 
 	settled sync.Map // streams whose end is in the channels
 }
@@ -48,6 +52,9 @@ type progress struct {
 	at       []api.Checkpoint // emitted, lowest first; see api.Env.Checkpoints
 	failures int              // of the store, in a row
 	rejected bool             // its content cannot be read
+
+	seen       time.Time // first, in this run; zero for a file of an earlier one
+	withinLine bool      // see awaitsRestOfLine
 }
 
 func (p *progress) done() bool { return len(p.at) > 0 && isEnd(p.at[0]) }
@@ -119,11 +126,15 @@ func (s *source) poll(ctx context.Context, out api.Out) error {
 		return err
 	}
 	s.Report("store", nil)
+	s.earlier = s.earlierStreams(l)
 	for stream := range s.files {
-		if s.isGone(l, stream) {
-			if err := s.forget(ctx, out, stream); err != nil {
-				return err
-			}
+		if !s.isGone(l, stream) {
+			continue
+		}
+		if name, _, _ := parseStream(stream); slices.Contains(s.earlier[name], stream) {
+			s.Report(stream, nil)
+		} else if err := s.forget(ctx, out, stream); err != nil {
+			return err
 		}
 	}
 	var next, last []Entry
@@ -150,7 +161,7 @@ func (s *source) poll(ctx context.Context, out api.Out) error {
 func (s *source) take(ctx context.Context, out api.Out, file Entry, waiting int) error {
 	stream, name := s.stream(file), s.origin+file.Path
 	if s.files[stream] == nil {
-		s.files[stream] = &progress{}
+		s.files[stream] = &progress{seen: time.Now()}
 	}
 	p := s.files[stream]
 	err := s.read(ctx, out, file, p)
@@ -179,9 +190,9 @@ func (s *source) take(ctx context.Context, out api.Out, file Entry, waiting int)
 
 // read emits a file from where p says.
 func (s *source) read(ctx context.Context, out api.Out, file Entry, p *progress) (err error) {
-	c := &content{ctx: ctx, store: s.store, file: file}
+	c := newContent(ctx, s.store, file)
 	defer func() {
-		c.window.Close()
+		c.Close()
 		if err != nil && c.failed != nil {
 			err = c.failed
 		}
@@ -191,17 +202,32 @@ func (s *source) read(ctx context.Context, out api.Out, file Entry, p *progress)
 			return storeError{err}
 		}
 	}
+	if s.awaitsRestOfLine(file, p, c) {
+		return ErrBeingWritten
+	}
 	split := sync.OnceFunc(func() {
-		s.log.Warn("line is longer than maxLineLength; splitting it into several events", "file", s.origin+file.Path)
+		s.log.Warn(s.deserializing.SplitWarning(), "file", s.origin+file.Path)
 	})
-	d, err := c.open(s.deserializing, s.detect, func(int64) { s.counters.Truncated.Add(1); split() })
+	truncated := func(int64) {
+		s.counters.Truncated.Add(1)
+		split()
+	}
+	d, err := s.deserializing.Open(ctx, file.Path, deserializer.SpooledFile{R: c, Size: file.Size, Truncated: truncated})
 	if err != nil {
 		return err
 	}
-	from, ahead := batching.Resume(p.at)
-	if err := d.Seek(from / 2); err != nil {
+	defer d.Close()
+	var from api.Checkpoint
+	if p.begun() {
+		from = p.at[0]
+	} else if from, err = s.deliveredEarlier(file, d); err != nil {
 		return err
 	}
+	if err := d.Seek(from.Pos / 2); err != nil {
+		return err
+	}
+	read := readBefore(from)
+	_, ahead := batching.Resume(p.at)
 	for stream := s.stream(file); !p.done(); {
 		pos, _ := d.Place()
 		batch, err := d.Next(s.batchSize, ahead.Limit(2*pos, math.MaxUint64)/2)
@@ -217,6 +243,13 @@ func (s *source) read(ctx context.Context, out api.Out, file Entry, p *progress)
 		}
 		if batch == nil {
 			batch = record.NewSlab(0)
+		}
+		if d.Text != nil {
+			if read, err = read.Extend(d.Text, int64(pos)); err != nil {
+				batch.Release()
+				return err
+			}
+			at.Data, _ = json.Marshal(checkpointData{Read: read}) // numbers only
 		}
 		s.setHeaders(batch, file)
 		if err := out.Emit(ctx, batch, at); err != nil {

@@ -32,6 +32,8 @@ type rig struct {
 	checkpoints map[string][]api.Checkpoint
 	room        int // batches that the channel still takes
 	unsettled   bool
+
+	writersUnknown bool
 }
 
 func inRig(t *testing.T, test func(*rig)) {
@@ -55,7 +57,7 @@ func settings(pairs ...string) topologies.Settings {
 func (r *rig) restart(pairs ...string) {
 	r.cancel()
 	c := readConfig(settings(pairs...))
-	c.origin, c.dir = "mem://", "/in"
+	c.origin, c.dir, c.writersUnknown = "mem://", "/in", r.writersUnknown
 	env := api.Env{Log: slog.New(slog.DiscardHandler), Counters: new(api.Counters), Checkpoints: r.checkpoints}
 	r.source = newSource(c, env, func() (Store, error) { return r.memStore, nil })
 	ctx, cancel := context.WithCancel(context.Background())
@@ -168,6 +170,60 @@ func TestReadingResumesAfterRestartsAndBrokenConnections(t *testing.T) {
 			r.wantProblem("")
 		})
 	}
+}
+
+func TestOnlyTheNewPartOfAFileThatGrowsIsRead(t *testing.T) {
+	plain := func(text string) string { return text }
+	for name, pack := range map[string]func(string) string{"/in/a b": plain, "/in/a.gz": gzipped} {
+		inRig(t, func(r *rig) {
+			r.put(name, pack("1\n"))
+			r.restart()
+			r.put(name, pack("1\n")+pack("2\n"))
+			r.room = 0 // it stops before the new checkpoint is stored
+			r.idle()
+			r.cancel()
+			r.cancel, r.room = func() {}, 100
+			r.restart()
+			r.put(name, pack("1\n2\n")) // uploaded again
+			r.idle()
+			r.want("1", "2")
+			r.put(name, pack("0\n2\n3\n"))
+			r.idle()
+			r.want("1", "2", "0", "2", "3")
+			if len(r.checkpoints) != 1 {
+				t.Errorf("checkpoints for one file: %v", r.checkpoints)
+			}
+		})
+	}
+}
+
+func TestACheckpointWithoutAChecksumIsContinuedInTheSameInode(t *testing.T) {
+	inRig(t, func(r *rig) {
+		r.put("/in/a", "1\n2\n")
+		const stream = "mem:///in/a 1:2:0"
+		r.checkpoints[stream] = []api.Checkpoint{{Stream: stream, Pos: 2*2 + 1}}
+		r.restart()
+		r.want("2")
+	})
+}
+
+func TestAHalfWrittenLineWaitsWhereWritersAreUnknown(t *testing.T) {
+	inRig(t, func(r *rig) {
+		put := func(text string) {
+			r.put("/in/a", text)
+			r.change(func() { r.files["/in/a"].Modified = time.Now() })
+		}
+		r.writersUnknown = true
+		put("or")
+		r.restart()
+		put("order\n")
+		r.idle()
+		put("order\nlast")
+		r.idle()
+		r.want("order")
+		time.Sleep(10 * time.Minute)
+		r.want("order", "last")
+	})
 }
 
 func TestABatchEndsWhereAChannelThatIsAheadHasStopped(t *testing.T) {

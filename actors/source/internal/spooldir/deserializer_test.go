@@ -69,8 +69,8 @@ func TestLinesOfCharsetsPoliciesAndLengths(t *testing.T) {
 		"replace what is no gbk":           {"\xd6\xd0\xff1\n\xd6\n", []string{"inputCharset", "GBK", "decodeErrorPolicy", "REPLACE"}, []string{"中\uFFFD1", "\uFFFD"}},
 		"ignore what is no gbk":            {"\xd6\xd0\xff1\n\xd6\n", []string{"inputCharset", "GBK", "decodeErrorPolicy", "IGNORE"}, []string{"中1", ""}},
 		"ignore a hole of windows-1251":    {"a\x98b\n", []string{"inputCharset", "windows-1251", "decodeErrorPolicy", "IGNORE"}, []string{"ab"}},
-		"or is dropped":                    {"\ufeffa\n\ufeffb", []string{"deserializer.dropBOM", "true"}, []string{"a", "\ufeffb"}},
-		"a byte order mark of UTF-8 stays": {"\ufeffa\n", nil, []string{"\ufeffa"}},
+		"or is dropped":                    {"\ufeffa\n\ufeffb", nil, []string{"a", "\ufeffb"}},
+		"a byte order mark of UTF-8 stays": {"\ufeffa\n", []string{"deserializer.dropBOM", "false"}, []string{"\ufeffa"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			sp := newSpool(t, c.settings...)

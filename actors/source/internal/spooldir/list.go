@@ -16,11 +16,12 @@ import (
 // spoolList is what waited in the directory when it was last listed, in the
 // order in which it is consumed.
 type spoolList struct {
-	queue   []*spoolFile
-	streams map[string]bool // of all files that were there
-	until   time.Time       // when it is too old: a younger or older file may have come
-	read    bool            // a file of it was read; until then a new one would begin with the same
-	rest    time.Duration   // before the next listing, when there is nothing to read
+	queue     []*spoolFile
+	streams   map[string]bool // of all files that were there
+	until     time.Time       // when it is too old: a younger or older file may have come
+	read      bool            // a file of it was read; until then a new one would begin with the same
+	rest      time.Duration   // before the next listing, when there is nothing to read
+	contested error           // names a file that another source wants too
 
 	// What is remembered from one listing to the next, by stream.
 	marked, markedBefore map[string]bool      // their markers say that they are done
@@ -57,9 +58,10 @@ func (s *spooldir) relist() error {
 	if err := s.inPlace(); err != nil {
 		return err
 	}
-	if err := s.listDir("."); err != nil {
+	if err := s.listDir(".", nil); err != nil {
 		return fmt.Errorf("list %s: %w", s.dir, err)
 	}
+	s.Report("contested", s.list.contested)
 	s.dropStaleReceipts()
 	// A large directory is not listed all the time.
 	s.list.rest = fileio.RestAfter(time.Since(begun))
@@ -96,7 +98,8 @@ func (s *spooldir) inPlace() error {
 	return nil
 }
 
-func (s *spooldir) listDir(dir string) error {
+// listDir gets the rivals of the directory above.
+func (s *spooldir) listDir(dir string, above []rival) error {
 	s.watch.Add(filepath.Join(s.dir, dir))
 	d, err := s.root.Open(dir)
 	if err != nil {
@@ -107,19 +110,25 @@ func (s *spooldir) listDir(dir string) error {
 	if err != nil {
 		return err
 	}
+	rivals := s.rivalsIn(dir)
+	for _, r := range above {
+		if r.Recursive && !s.full(r.ignore, filepath.Base(dir)) {
+			rivals = append(rivals, r)
+		}
+	}
 	for _, e := range entries {
 		rel := filepath.Join(dir, e.Name())
 		if e.IsDir() {
 			// A directory below may vanish, or be closed to us.
 			if s.enters(e.Name()) {
-				if err := s.listDir(rel); err != nil {
+				if err := s.listDir(rel, rivals); err != nil {
 					s.once("dir "+rel, "cannot list directory", "dir", rel, "err", err)
 				}
 			}
 			continue
 		}
 		if s.wanted(e.Name()) || s.unconfirmedReceipt(rel) != nil {
-			s.consider(rel)
+			s.consider(rel, rivals)
 		}
 	}
 	return nil
@@ -155,7 +164,7 @@ func (s *spooldir) full(m interface {
 }
 
 // consider queues a file unless it is already on its way or done.
-func (s *spooldir) consider(rel string) {
+func (s *spooldir) consider(rel string, rivals []rival) {
 	info, link, err := s.links.stat(s.root, rel)
 	if err != nil {
 		if link {
@@ -188,6 +197,9 @@ func (s *spooldir) consider(rel string) {
 		return
 	}
 	s.list.streams[f.stream] = true
+	if s.contested(rel, rivals) {
+		return
+	}
 	if since, ok := s.list.quietBefore[f.stream]; ok {
 		s.list.quiet[f.stream] = since
 	}

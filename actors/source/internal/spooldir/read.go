@@ -131,13 +131,14 @@ func (s *spooldir) readRecords(ctx context.Context, out api.Out, f *spoolFile, s
 	if f.sum, err = contentSum(file, f.size); err != nil {
 		return err
 	}
-	d, err := s.read.Make(s.read, deserializer.SpooledFile{R: file, Path: filepath.Join(s.dir, f.rel), Size: f.size, Compat: s.compat, Truncated: func(pos int64) {
+	d, err := s.read.Open(ctx, f.rel, deserializer.SpooledFile{R: file, Path: filepath.Join(s.dir, f.rel), Size: f.size, Compat: s.compat, Truncated: func(pos int64) {
 		s.counters.Truncated.Add(1)
-		s.once("long "+f.stream, "line is longer than maxLineLength; splitting it into several events", "file", f.rel, "at", pos)
+		s.once("long "+f.stream, s.read.SplitWarning(), "file", f.rel, "at", pos)
 	}})
 	if err != nil {
 		return err
 	}
+	defer d.Close()
 	if err := d.Seek(next); err != nil {
 		return err
 	}

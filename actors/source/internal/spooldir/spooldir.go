@@ -53,6 +53,7 @@ type spooldir struct {
 	fileHeader string // "" for none
 	baseHeader string
 	read       *deserializer.Deserializing
+	claim      claim
 
 	stored    map[string][]api.Checkpoint
 	begun     map[string]bool   // the streams that were stored when the source was made
@@ -201,6 +202,10 @@ func New(settings topologies.Settings, env api.Env) (api.Source, error) {
 			s.byContent[withoutInode(stream)] = stream
 		}
 	}
+	s.claim = claim{
+		Source: env.Agent + "." + env.Name, PID: os.Getpid(), Dir: s.dir, Suffix: s.suffix, Recursive: s.recursive, Markers: s.usesMarkers(),
+		Include: settings.String("includePattern"), Ignore: settings.String("ignorePattern"),
+	}
 	s.wrote = fileio.OpenOwnWrites(env.Dir, "spooldir-meta.sha256")
 	s.tracker = fileio.NewPresence(env.Dir, filepath.Dir(s.trackerDir), s.trackerDir)
 	s.marks.path = filepath.Join(env.Dir, "spooldir-marked.json")
@@ -229,6 +234,11 @@ func (s *spooldir) Run(ctx context.Context, out api.Out) error {
 	if err := s.prepare(); err != nil {
 		return err
 	}
+	unlock, err := s.lockClaim()
+	if err != nil {
+		return errors.Join(err, s.root.Close())
+	}
+	defer unlock()
 	s.watch = writers.NewWatch(s.wanted)
 	defer s.watch.Close()
 	defer wait.Background(ctx, s.watchBacklog)()

@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/source/internal/spooldir"
@@ -110,6 +111,23 @@ func TestSpooldirReadsWhatAnUnseenWriterAddsLater(t *testing.T) {
 			sp.wants("last")
 		})
 	}
+}
+
+func TestSpooldirWaitsLongerForAnUnseenWriterWithinALine(t *testing.T) {
+	t.Cleanup(spooldir.DenyLeases())
+	sp := newSpool(t)
+	for name, c := range map[string]struct {
+		text string
+		age  time.Duration
+	}{"paused": {"or", 5 * time.Minute}, "old": {"no newline", 11 * time.Minute}, "whole": {"line\n", time.Minute}} {
+		sp.drop(name, c.text)
+		at := time.Now().Add(-c.age)
+		sp.do(os.Chtimes(sp.path(name), at, at))
+	}
+	sp.start(true).wants("no newline", "line")
+	sp.drop("paused", "order\n")
+	kindtest.SetTime(t, sp.path("paused"), -1000)
+	sp.wants("no newline", "line", "order")
 }
 
 func TestSpooldirReadsOnInAMarkedFileThatIsOpenedAgain(t *testing.T) {

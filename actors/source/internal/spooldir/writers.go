@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/source/internal/deserializer"
 	"github.com/sluicehq/sluice/actors/source/internal/writers"
 )
 
@@ -42,7 +43,11 @@ func (s *spooldir) awaitWriters(f *spoolFile, file *os.File) error {
 		}
 		return errNotReady
 	}
-	if s.quiet == 0 || time.Since(f.mtime) >= s.quiet {
+	quiet := s.quiet
+	if quiet > 0 && !s.compat && s.read.EndsWithinLine(f.rel, file, f.size) {
+		quiet = deserializer.QuietWithinLine(quiet)
+	}
+	if quiet == 0 || time.Since(f.mtime) >= quiet {
 		return nil
 	}
 	// The file's time may be of another machine's clock, and lie ahead of ours.
@@ -50,11 +55,11 @@ func (s *spooldir) awaitWriters(f *spoolFile, file *os.File) error {
 	if !ok {
 		since = time.Now()
 	}
-	if time.Since(since) >= s.quiet {
+	if time.Since(since) >= quiet {
 		return nil
 	}
 	s.list.quiet[f.stream] = since
-	s.once("quiet", "cannot tell whether files are still being written (other owner, or network file system); each is read once it is unchanged for quietPeriod",
+	s.once("quiet", "cannot tell whether files are still being written (other owner, or network file system); each is read once it is unchanged for quietPeriod, or longer if it ends within a line",
 		"file", f.rel, "quietPeriod", s.quiet)
 	return errNotReady
 }
