@@ -13,6 +13,7 @@ func newAvroClient() *cobra.Command {
 		Short: "Send lines to an agent's Avro source, like flume-ng avro-client",
 		Long: `Sends each line of a file, of the files in a directory, or of standard input as one event, and
 exits when the agent has acknowledged them all. It takes the flags of flume-ng avro-client.
+Compressed files are decompressed; archives are refused.
 
 With --dirname, each file is renamed to NAME.COMPLETED once it is sent. If sending fails, the
 error names the first unacknowledged line and the exit code is 1.`,

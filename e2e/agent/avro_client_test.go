@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/encoding/compression"
 )
 
 // What flume-ng avro-client sends, sluice's sends too: a file, a directory, standard
@@ -43,7 +44,8 @@ a.sinks.k.sink.directory = %s
 a.sinks.k.channel = c
 `, host, number, out))
 	headers, hosts := write("headers", "shop = berlin\n"), write("hosts", fmt.Sprintf("hosts = h1 h2\nhosts.h1 = %s\nhosts.h2 = %s:%s\n", nobody, host, number))
-	file, spool := write("lines", "one\ntwo\r\nthree"), filepath.Dir(write("spool/a", "four\n"))
+	gzipped := string(compression.Gzip.Append(nil, []byte("four\n")))
+	file, spool := write("lines", "one\ntwo\r\nthree"), filepath.Dir(write("spool/a", gzipped))
 
 	stdout, stderr, code := harness.Call(t, "avro-client", "-H", host, "-p", number, "-F", file)
 	if code != 1 || !strings.Contains(stderr, "lines: line 1 and later lines") {

@@ -181,7 +181,12 @@ func (c *avroClient) sendFile(ctx context.Context, path string) error {
 		return err
 	}
 	defer func() { _ = f.Close() }() // read only
-	return c.send(ctx, path, f)
+	lines, err := unpack(f)
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	defer func() { _ = lines.Close() }()
+	return c.send(ctx, path, lines)
 }
 
 // send sends every line of in. What lies ready goes together, and nothing waits for
@@ -227,6 +232,9 @@ func (c *avroClient) send(ctx context.Context, name string, in io.Reader) error 
 	}
 }
 
+// batchBytes ends a batch early, so that one with the longest line still fits into a call.
+const batchBytes = 512 << 10
+
 // next waits for a line and takes what lies ready behind it. No lines are the end.
 func (c *avroClient) next(ctx context.Context, lines <-chan []byte) *record.Slab {
 	batch := record.NewSlab(16 << 10)
@@ -234,7 +242,7 @@ func (c *avroClient) next(ctx context.Context, lines <-chan []byte) *record.Slab
 	case line, ok := <-lines:
 		for ok {
 			batch.Append(line)
-			if batch.Len() == c.batch {
+			if batch.Len() == c.batch || len(batch.Buffer()) >= batchBytes {
 				break
 			}
 			select {

@@ -24,7 +24,7 @@ import (
 )
 
 // lineMax bounds a line of input; a longer one is an error that names it.
-const lineMax = 16 << 20
+const lineMax = 64 << 20
 
 // LineFormat says how a line becomes a record.
 type LineFormat struct {
