@@ -191,6 +191,8 @@ Another store has undelivered events of the agent's sources or channels, or its 
 the journal. That happens when you split or merge files, copy and edit one, or change both
 checkpointDir and dataDirs. Nothing has been changed. Run the old configuration until its
 channels are empty, or start once with one of the --data choices that the error names.
+If the agent has run with another --data, HOME or user, deliver the events of that store
+first, or start once with --leave-backlog.
 An agent whose store is missing does not start either; its error says what to restore.`,
 
 	"SL0340": `

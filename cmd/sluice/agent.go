@@ -30,6 +30,7 @@ type agentFlags struct {
 	lenient, compat bool
 	readyJSON       bool
 	dryRun          bool
+	leaveBacklog    bool
 	node            *nodeFlags
 	join            joinFlags
 }
@@ -45,7 +46,8 @@ of -c unless --allow-exec=false. The configuration is in files, at URIs or in Zo
 It takes the store in its dataDirs or checkpointDir, else the one last used with its name and
 file, or with its sources and sinks. A new one lies in dataDirs, else beside checkpointDir or the
 TAILDIR position file, else in ~/.flume/sluice. It prints which, also with --dryrun, and names the
-choices if it cannot tell. --data overrides all this.
+choices if it cannot tell. --data overrides all this, and is remembered. The agent does not start
+if that leaves undelivered events in a store that it had before.
 
 When the configuration changes, only the components that differ are restarted. An invalid one is
 rejected with its errors, and the previous configuration keeps running.
@@ -62,6 +64,7 @@ its own configuration and the cluster only watches.`,
 	l.StringVarP(&f.name, "name", "n", "", "the agent to run")
 	f.addLocationFlags(cmd)
 	f.join.add(cmd)
+	f.addLeaveBacklog(cmd)
 	l.StringVarP(&f.backupDir, "backup-directory", "b", "", "keep a copy of a configuration from ZooKeeper or HTTP here, to start with while the server is down")
 	l.String("conf-provider", "", "Flume's configuration provider class; ignored with a warning")
 	l.StringP("auth-provider", "a", "", "Flume's authorization provider class; not supported")
@@ -199,6 +202,7 @@ func runAgent(cmd *cobra.Command, f *agentFlags) error {
 			store.Record(a)
 		}
 	}
+	defer store.Stopped()
 	return store.Explain(runDaemon(cmd, o, f.readyJSON))
 }
 

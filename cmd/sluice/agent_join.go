@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -15,7 +14,9 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/fleetcmd"
+	"github.com/sluicehq/sluice/runtime/agentstore"
 	"github.com/sluicehq/sluice/runtime/daemon"
+	"github.com/sluicehq/sluice/runtime/storeplace"
 )
 
 // joinFlags make an agent a host of a cluster's fleet.
@@ -75,14 +76,16 @@ func runEdgeAgent(cmd *cobra.Command, f *agentFlags, join *daemon.Join) error {
 	if err != nil {
 		return err
 	}
-	if cfg.Name = join.Name; cfg.Dir == "" {
-		home, err := os.UserHomeDir()
-		if err != nil {
-			return fmt.Errorf("no --data, and no home directory: %w", err)
-		}
-		cfg.Dir = filepath.Join(home, ".sluice", "edge")
+	home, _ := os.UserHomeDir() // Store says so if it needs one
+	host := agentstore.EdgeHost{Name: join.Name, Addresses: join.Addresses, Data: cfg.Dir, Home: home, MachineDir: storeplace.MachineDir}
+	cfg.Name = join.Name
+	if cfg.Dir, err = host.Store(); err != nil {
+		return err
 	}
 	cmd.PrintErrln("store:", cfg.Dir)
+	if err := host.Remember(cfg.Dir); err != nil {
+		cmd.PrintErrln("note: cannot register the store; keep --data and HOME as they are:", err)
+	}
 	outliveReaders()
 	return runDaemon(cmd, daemon.Options{
 		Config: cfg, Origins: f.node.origins, Properties: properties, Java: cli.Java(cmd, properties), Ephemeral: true, PollInterval: -1, Join: join,

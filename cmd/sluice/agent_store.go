@@ -14,8 +14,13 @@ import (
 	"github.com/sluicehq/sluice/runtime/agentstore"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/deploy"
+	"github.com/sluicehq/sluice/runtime/storeplace"
 	"github.com/sluicehq/sluice/topologies"
 )
+
+func (f *agentFlags) addLeaveBacklog(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&f.leaveBacklog, "leave-backlog", false, "go on although a store that the agent had with another --data, HOME or user holds undelivered events; needed once")
+}
 
 // findStore finds the store of t's agent, or takes that of --data. The caller releases it.
 func (f *agentFlags) findStore(cmd *cobra.Command, cfg config.Node, def deploy.Definition, t *topologies.Topology) (*agentstore.Store, error) {
@@ -26,6 +31,8 @@ func (f *agentFlags) findStore(cmd *cobra.Command, cfg config.Node, def deploy.D
 	store, err := agentstore.Find(cmd.Context(), agentstore.Request{
 		Agent: &t.Agents[0], OtherAgents: t.Origin.OtherAgents, Definition: def, URIs: f.conf.URIs,
 		Home: home, Data: cfg.Dir, KeyFile: cfg.EncryptionKeyFile, Drain: cfg.Drain, DryRun: f.dryRun,
+		DataOfImage: config.IsImageData(f.node.origins), LeaveBacklog: f.leaveBacklog,
+		AccountHome: agentstore.AccountHome(), MachineDir: storeplace.MachineDir,
 		Log: cli.NewLogger(cmd.ErrOrStderr(), cfg.LogLevel),
 	})
 	_, onDisk := errors.AsType[*fs.PathError](err)

@@ -54,6 +54,7 @@ offset, imports nothing of that channel, and exits with 74.`,
 	l.BoolVar(&o.DryRun, "dry-run", false, "verify and count the events, and import nothing")
 	l.BoolVar(&o.AcceptLoss, "accept-loss", false, "skip the damaged parts of Flume's files, and list them")
 	f.addStoppedFlags(cmd)
+	f.addLeaveBacklog(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return runImport(cmd, f, o, *form) }
 	return cmd
 }
@@ -100,6 +101,9 @@ func runImport(cmd *cobra.Command, f *agentFlags, o agent.ImportOptions, form st
 	}
 	if len(results) == 0 {
 		return err
+	}
+	if !o.DryRun {
+		store.Record(&t.Agents[0])
 	}
 	if form == "json" {
 		return errors.Join(err, cli.WriteJSON(cmd.OutOrStdout(), map[string]any{"store": o.Dir, "dryRun": o.DryRun, "channels": results}))

@@ -10,6 +10,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/sourcecmd"
 	"github.com/sluicehq/sluice/internal/pipeline/rewind"
+	"github.com/sluicehq/sluice/runtime/config"
 )
 
 const rewindExamples = `  sluice source rewind r1 -n a1 -f flume.conf --to start --dry-run
@@ -79,8 +80,9 @@ func (f *agentFlags) findStopped(cmd *cobra.Command) (sourcecmd.Stopped, error) 
 	if err != nil {
 		return sourcecmd.Stopped{}, err
 	}
-	if cfg.Dir == "" {
+	if cfg.Dir == "" || config.IsImageData(f.node.origins) {
 		f.dryRun = true
+		f.leaveBacklog = true // a rewind delivers nothing
 		cfg.LogLevel = "warn"
 		store, err := f.findStore(cmd, cfg, def, t)
 		if err != nil {

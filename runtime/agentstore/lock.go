@@ -42,18 +42,22 @@ func (s *search) lockAndScan(ctx context.Context) (err error) {
 // afterPredecessors is lockAndScan, after a wait for the stopping agents whose stores may become this one's.
 func (s *search) afterPredecessors(ctx context.Context) error {
 	err := s.lockAndScan(ctx)
-	dirs := predecessors(s.stores)
+	dirs := append(predecessors(s.stores), s.runningElsewhere()...)
 	if err != nil || s.DryRun || len(dirs) == 0 {
 		return err
 	}
 	s.unlock()
-	err = task.All(dirs, len(dirs), func(dir string) error {
+	if err := s.await(ctx, dirs); err != nil {
+		return err
+	}
+	return s.lockAndScan(ctx)
+}
+
+// await returns when none of the stores belongs to a process that is stopping.
+func (s *search) await(ctx context.Context, stores []string) error {
+	return task.All(stores, len(stores), func(dir string) error {
 		return predecessor.Await(ctx, dir, s.Drain, func(pid int, left time.Duration) {
 			s.Log.Warn("waiting: the previous process is stopping", "store", dir, "pid", pid, "limit", left)
 		})
 	})
-	if err != nil {
-		return err
-	}
-	return s.lockAndScan(ctx)
 }

@@ -36,6 +36,9 @@ type owner struct {
 	Channels []string `json:"channels,omitempty"`
 	// MoveDue is set until the store has followed a change of Dirs.
 	MoveDue bool `json:"moveDue,omitempty"`
+	// Apart are hashes of the ids of stores that other instances of the agent own, newest first: they
+	// have run at the same time, or the operator has left their events behind.
+	Apart []string `json:"apart,omitempty"`
 }
 
 const formerMax = 100

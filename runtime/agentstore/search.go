@@ -48,23 +48,30 @@ func (s *search) scan() {
 	found, s.missing = s.places.Stores()
 	s.stores = nil
 	for _, f := range found {
-		id, _ := os.ReadFile(filepath.Join(f.Dir, "id")) // a reserved directory has none
-		c := &candidate{Found: f, id: string(id), used: lastUse(f.Dir), running: s.Data == "" && inUse(f.Dir)}
-		c.owner, c.name = readOwner(f.Dir, s.Agent.Name)
+		c := s.candidate(f)
+		c.running = s.Data == "" && inUse(f.Dir)
 		if c.name != "" || persistence.Exists(f.Dir) {
 			s.compare(c)
 			s.stores = append(s.stores, c)
 		}
 	}
-	if len(s.stores) > 1 && strings.HasSuffix(s.stores[0].Dir, ".copied") && slices.ContainsFunc(s.stores[1:], s.stores[0].isCopyOf) {
-		s.stores = s.stores[1:] // an interrupted move begins again while its original is there
-	}
+	all := slices.Clone(s.stores)
+	s.stores = slices.DeleteFunc(s.stores, func(c *candidate) bool { // an interrupted move begins again while its original is there
+		return strings.HasSuffix(c.Dir, ".copied") && slices.ContainsFunc(all, func(other *candidate) bool { return other != c && other.isCopyOf(c) })
+	})
 	for _, c := range s.stores { // in the order in which early releases looked
 		if c.name == "" && c.Default && s.Data == "" && choose(s.stores) == nil {
 			c.fits = s.fits(c)
 		}
 	}
 	slices.SortStableFunc(s.stores, func(a, b *candidate) int { return b.used.Compare(a.used) })
+}
+
+func (s *search) candidate(f storeplace.Found) *candidate {
+	id, _ := os.ReadFile(filepath.Join(f.Dir, "id")) // a reserved directory has none
+	c := &candidate{Found: f, id: string(id), used: lastUse(f.Dir)}
+	c.owner, c.name = readOwner(f.Dir, s.Agent.Name)
+	return c
 }
 
 // compare sets the fields of c that the rule reads.

@@ -1,8 +1,9 @@
-// Package agentstore finds the store of an agent that has no --data.
+// Package agentstore finds the store of an agent, and keeps it from leaving a backlog in another.
 //
 // A store records its owner (owner.go). A start compares itself with each owner (search.go), takes
 // the store that it has the strongest claim to (rule.go), and refuses if that leaves its events or
-// positions in another (leftbehind.go). Package storeplace says where stores lie.
+// positions in another (leftbehind.go). A registry leads to the stores that the agent has had with
+// another --data, HOME or user (elsewhere.go). Package storeplace says where stores lie.
 package agentstore
 
 import (
@@ -20,6 +21,7 @@ import (
 	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/deploy"
+	"github.com/sluicehq/sluice/runtime/storeplace"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -32,10 +34,16 @@ type Request struct {
 	URIs        []string // of the configuration, with their queries
 	Home        string   // may be empty if Data is set
 	Data        string   // --data, which overrides the choice
-	KeyFile     string
-	Drain       time.Duration // assumed for a stopping agent that names no deadline
-	DryRun      bool          // nothing is changed
-	Log         *slog.Logger
+	// DataOfImage says that Data is the image's choice, and not the user's.
+	DataOfImage bool
+	// AccountHome is the home of the user's account, which is only read. MachineDir is as in
+	// storeplace.Registry. Either may be empty.
+	AccountHome, MachineDir string
+	LeaveBacklog            bool // the agent starts although another of its stores holds events
+	KeyFile                 string
+	Drain                   time.Duration // assumed for a stopping agent that names no deadline
+	DryRun                  bool          // nothing is changed
+	Log                     *slog.Logger
 }
 
 // Store is the data directory of an agent.
@@ -47,24 +55,24 @@ type Store struct {
 	Release func()
 
 	search *search
-	// listed is set unless --data names a directory that the rule does not know. Only then is the owner recorded.
+	// listed is set if the rule knows Dir. Otherwise only the registry leads there, and the store never moves.
 	listed bool
-	// running is set once the agent has started.
-	running bool
+	// apart is what this start adds to its owner's Apart.
+	apart []string
+	// last is the search of the configuration that runs, or nil before the agent has started.
+	last *search
 }
 
 // Find chooses the store, moves it to where the configuration says, and reserves it until Release.
 // If the same agent runs already, Find or the opening of its store fails.
 func Find(ctx context.Context, r Request) (*Store, error) {
+	if r.DataOfImage && !storeplace.Of(r.Agent, r.Home).PrefersImage(r.Data, storeplace.ReadMounts()) {
+		r.Data, r.DataOfImage = "", false
+	}
 	search := newSearch(r)
 	s := &Store{search: search, Release: func() {}}
 	if r.Data != "" {
-		s.Dir, s.Why = absolute(r.Data), "--data"
-		if r.Home != "" { // it is remembered if it is one of the choices that a refusal names
-			search.scan()
-			s.listed = search.at(s.Dir) != nil || s.Dir == search.freePlace().Dir
-		}
-		return s, s.take(search.at(s.Dir))
+		return s, s.takeNamed(ctx)
 	}
 	err := search.afterPredecessors(ctx)
 	if err != nil {
@@ -73,15 +81,25 @@ func Find(ctx context.Context, r Request) (*Store, error) {
 	defer search.unlock()
 	chosen := choose(search.stores)
 	e := search.freePlace()
+	if chosen == nil {
+		if err = search.missing; err == nil && search.places.Vanished(e.Dir) == "" { // else the operator has cleared dataDirs
+			err = search.shared.Missing(search.me.tag(0))
+		}
+	}
+	s.listed = true
+	if last := search.lastElsewhere(); chosen == nil && last != nil {
+		chosen, s.listed = last, false
+	}
 	if chosen != nil {
 		e = chosen.Entry
-	} else if err = search.missing; err == nil && search.places.Vanished(e.Dir) == "" { // else the operator has cleared dataDirs
-		err = search.shared.Missing(search.me.tag(0))
 	}
-	if err = cmp.Or(err, search.refusal(chosen)); err != nil {
+	s.Dir, s.Why = absolute(e.Dir), e.Why
+	if err = cmp.Or(err, search.refusal(chosen)); err == nil {
+		s.apart, err = search.checkTwins(s.Dir, r.LeaveBacklog)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("agent %s: %w", r.Agent.Name, err)
 	}
-	s.Dir, s.Why, s.listed = absolute(e.Dir), e.Why, true
 	if r.Log.Enabled(ctx, slog.LevelWarn) {
 		search.warnOfBacklogs(chosen)
 	}
@@ -91,13 +109,36 @@ func Find(ctx context.Context, r Request) (*Store, error) {
 	return s, s.take(chosen)
 }
 
+// takeNamed takes the store of --data.
+func (s *Store) takeNamed(ctx context.Context) (err error) {
+	search := s.search
+	s.Dir, s.Why = absolute(search.Data), "--data"
+	if search.DataOfImage {
+		s.Why = "the image's data directory"
+	}
+	if search.Home != "" { // the rule chooses it from now on if it is one of the choices that a refusal names
+		search.scan()
+		s.listed = search.at(s.Dir) != nil || s.Dir == search.freePlace().Dir
+	}
+	if !search.DryRun {
+		if err := search.await(ctx, search.runningElsewhere()); err != nil {
+			return err
+		}
+	}
+	answersRefusal := s.listed && search.refusal(choose(search.stores)) != nil
+	if s.apart, err = search.checkTwins(s.Dir, search.LeaveBacklog || answersRefusal); err != nil {
+		return fmt.Errorf("agent %s: %w", search.Agent.Name, err)
+	}
+	return s.take(search.at(s.Dir))
+}
+
 // take makes Dir the agent's. c is nil for a new store.
 func (s *Store) take(c *candidate) error {
 	r, places := s.search.Request, s.search.places
 	if gone := places.Vanished(s.Dir); gone != "" && (r.Data == "" || gone == s.Dir) {
 		r.Log.Error("the agent's store has vanished, and any events that it had not delivered are lost; starting with an empty one", "store", gone)
 	}
-	s.search.me.MoveDue = c != nil && c.dirsChanged
+	s.search.me.MoveDue = s.listed && c != nil && c.dirsChanged
 	if s.listed && !r.DryRun && !inUse(s.Dir) {
 		if err := s.adopt(c); err != nil {
 			return err
@@ -106,7 +147,7 @@ func (s *Store) take(c *candidate) error {
 	s.Warnings = places.Exposed(s.Dir, r.Data != "" || !r.DryRun)
 	if r.Data == "" && r.DryRun && s.search.me.MoveDue {
 		s.Why += "; a start may move it to " + places.New().Dir
-	} else if r.Data == "" {
+	} else if r.Data == "" || r.DataOfImage {
 		s.Warnings = append(s.Warnings, places.Misplaced(s.Dir)...)
 	}
 	for _, f := range s.Warnings {
@@ -125,9 +166,6 @@ func (s *Store) adopt(c *candidate) error {
 	}
 	last, _ := readOwner(s.Dir, s.search.Agent.Name)
 	s.search.places.Unlink(s.Dir, last.Dirs)
-	if byRule && len(last.Dirs) > 0 && len(s.search.me.Dirs) == 0 {
-		s.search.Log.Warn("no channel names dataDirs or checkpointDir any more, but the store stays where it is; keep it when you delete those directories", "store", s.Dir)
-	}
 	if c != nil && byRule {
 		s.move(c)
 	}
@@ -164,9 +202,14 @@ func (s *Store) move(c *candidate) {
 	if err == nil && c.dirsChanged {
 		release, _ := durable.LockDir(dir, syscall.LOCK_EX|syscall.LOCK_NB) // a second start sees it as running
 		defer release()
+		free := s.search.freePlace().Dir
 		s.search.unlock() // a copy may take long, so other agents may choose meanwhile
 		why = "since dataDirs or checkpointDir has changed"
-		dir, err = s.search.places.Relocate(dir, s.search.Log)
+		if len(s.search.me.Dirs) == 0 && (len(c.owner.Dirs) > 0 || c.owner.MoveDue) { // the operator may delete the former ones
+			dir, err = s.search.shared.Receive(dir, free, s.search.Log)
+		} else {
+			dir, err = s.search.places.Relocate(dir, s.search.Log)
+		}
 		s.search.me.MoveDue = err != nil
 	}
 	if dir != from {
@@ -180,7 +223,7 @@ func (s *Store) move(c *candidate) {
 
 // CheckReload refuses a change of the running agent if a start with it would be refused.
 func (s *Store) CheckReload(a *topologies.Agent) error {
-	if !s.running || s.search.Data != "" {
+	if s.last == nil || s.search.Data != "" {
 		return nil
 	}
 	now := s.search.with(a)
@@ -194,16 +237,17 @@ func (s *Store) CheckReload(a *topologies.Agent) error {
 // Record lets the next start find the store of a, which runs there, or miss it.
 func (s *Store) Record(a *topologies.Agent) {
 	s.Release() // the store's own lock has taken over
-	s.running = true
 	now := s.search.with(a)
-	if now.Data == "" && !slices.Equal(now.me.Dirs, s.search.me.Dirs) {
+	s.last = now
+	if now.Data == "" && s.listed && !slices.Equal(now.me.Dirs, s.search.me.Dirs) {
 		now.Log.Warn("dataDirs or checkpointDir has changed; the backlog stays in the store's present place until the agent restarts", "store", s.Dir)
 	}
 	now.me.Dirs, now.me.MoveDue = s.search.me.Dirs, s.search.me.MoveDue
-	if s.listed {
+	s.record(now)
+	// Only now: of two instances that start at once, the later one sees the other's record.
+	if running := now.runningTwins(s.Dir); len(running) > 0 {
+		s.apart = append(running, s.apart...)
 		s.record(now)
-	} else if now.Home != "" && len(now.places.Exposed(s.Dir, true)) > 0 {
-		now.places.Record(s.Dir)
 	}
 }
 
@@ -215,17 +259,36 @@ func (s *Store) record(now *search) {
 	for _, c := range agent.IdentifiedIn(s.Dir, now.Agent).Channels {
 		me.Channels = append(me.Channels, c.StateName())
 	}
+	me.Apart = append(slices.Compact(slices.Sorted(slices.Values(without(s.apart, last.Apart)))), last.Apart...)
+	me.Apart = me.Apart[:min(len(me.Apart), apartMax)]
 	err := me.write(s.Dir, now.Agent.Name)
 	if persistence.Exists(s.Dir) {
-		now.places.Record(s.Dir)
-		_ = now.shared.Link(s.Dir, me.tag(0)) // a service user may have no home to write to
-		if own, _ := now.places.Split(); own != nil {
-			err = errors.Join(err, own.Link(s.Dir))
-		}
+		err = errors.Join(err, s.link(now))
 	}
 	if err != nil {
 		now.Log.Warn("cannot record which store is this agent's; pass --data if you change or move its configuration", "store", s.Dir, "err", err)
 	}
+}
+
+// link leaves the pointers to the store.
+func (s *Store) link(now *search) error {
+	if err := now.registry().Add(s.Dir, hasLastingChannel(now.Agent)); err != nil { // as in a container with a read-only root
+		now.Log.Info("cannot register the store; keep --data and HOME as they are", "store", s.Dir, "err", err)
+	}
+	own, _ := now.places.Split()
+	switch {
+	case s.listed:
+		now.places.Record(s.Dir)
+		_ = now.shared.Link(s.Dir, now.me.tag(0)) // a service user may have no home to write to
+		if own != nil {
+			return own.Link(s.Dir)
+		}
+	case now.DataOfImage && own != nil:
+		_ = own.Link(s.Dir) // a new container without this store then misses it; checkpointDir need not be writable
+	case now.Home != "" && len(now.places.Exposed(s.Dir, true)) > 0:
+		now.places.Record(s.Dir)
+	}
+	return nil
 }
 
 // Explain adds the next step to the error of a store that is in use.

@@ -1,6 +1,9 @@
 package config
 
 import (
+	"slices"
+
+	"github.com/sluicehq/sluice/runtime/internal/serverprops"
 	"github.com/sluicehq/sluice/runtime/storeplace"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -16,4 +19,9 @@ func AgentDir(a *topologies.Agent, home string) (dir, why string, err error) {
 // is found there once the channel that named its place is gone.
 func LinkStore(a *topologies.Agent, home, store string) error {
 	return storeplace.Of(a, home).Link(store)
+}
+
+// IsImageData reports whether the data directory is the one that sluice's image sets, and no choice of the user's.
+func IsImageData(origins []Origin) bool {
+	return slices.Contains(origins, Origin{"data", serverprops.ImageData, Variable("data")})
 }

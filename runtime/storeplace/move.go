@@ -62,6 +62,22 @@ func (p *Places) Relocate(dir string, log *slog.Logger) (now string, err error) 
 	return move(dir, safe.Dir, log)
 }
 
+// Receive is like Relocate, for an agent that has no Dirs any more: it takes the store to the free
+// shared place to, unless it is in a shared place already.
+func (s Shared) Receive(dir, to string, log *slog.Logger) (now string, err error) {
+	p := s.all
+	p.warnOfMovedCopy(log)
+	isShared := slices.ContainsFunc(p.shared, func(e Entry) bool { return durable.SameFile(filepath.Dir(e.Dir), filepath.Dir(dir)) })
+	if isShared || !isDir(dir) || isLink(dir) {
+		return dir, nil
+	}
+	p.Record(to + copiedSuffix) // nothing else leads to the copy of an interrupted move
+	if now, err = move(dir, to, log); err == nil {
+		_ = os.Remove(p.record(to + copiedSuffix).Dir) // one that stays leads nowhere
+	}
+	return now, err
+}
+
 // warnOfMovedCopy names the original that stays if a move is killed in its last step.
 func (p *Places) warnOfMovedCopy(log *slog.Logger) {
 	for _, r := range withPrefix(p.recordsDir()+"/"+p.agent.Name+".", "") {

@@ -23,6 +23,8 @@ import (
 // Without data it looks for the store as sluice agent does.
 func flumeBacklogs(ctx context.Context, t *topologies.Topology, def deploy.Definition, uris []string, data string) (faults []topologies.Fault) {
 	home, _ := os.UserHomeDir()
+	variable := config.Variable("data")
+	environment := []config.Origin{{Name: "data", Value: os.Getenv(variable), From: variable}}
 	names := slices.Clone(t.Origin.OtherAgents)
 	for _, a := range t.Agents {
 		names = append(names, a.Name)
@@ -31,7 +33,8 @@ func flumeBacklogs(ctx context.Context, t *topologies.Topology, def deploy.Defin
 		a, dir := &t.Agents[i], ""
 		store, err := agentstore.Find(ctx, agentstore.Request{
 			Agent: a, OtherAgents: slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name == a.Name }),
-			Definition: def, URIs: uris, Home: home, Data: storeplace.Follow(cmp.Or(data, os.Getenv(config.Variable("data")))),
+			Definition: def, URIs: uris, Home: home, Data: storeplace.Follow(cmp.Or(data, os.Getenv(variable))),
+			DataOfImage: data == "" && config.IsImageData(environment), AccountHome: agentstore.AccountHome(), MachineDir: storeplace.MachineDir,
 			DryRun: true, Log: slog.New(slog.DiscardHandler),
 		})
 		if err == nil {
