@@ -20,6 +20,7 @@ var allExplanations = []map[string]string{
 	explanations,
 	valueExplanations,
 	hbaseExplanations,
+	groupExplanations,
 	serverExplanations,
 	tailingExplanations,
 	javaExplanations, sqlExplanations,

@@ -227,6 +227,9 @@ func kindChange(a, b *Component, all string) string {
 	if !sameKind(a.Kind, b.Kind) {
 		return "type changed"
 	}
+	if a.Identity.Group != b.Identity.Group && a.OwnGroup() != b.OwnGroup() {
+		return "its consumer group changed"
+	}
 	return all
 }
 

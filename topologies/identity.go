@@ -19,6 +19,9 @@ type Identity struct {
 	// NestedPaths is set for an hdfs sink in whose path a header's slashes make directories by
 	// default. A sink that began under a release which replaced them lacks it.
 	NestedPaths bool `json:"nestedPaths,omitempty"`
+	// Group is the consumer group of a kafka source or channel whose settings name none. It is empty
+	// for one that began in Flume's group: in a flume.conf, or under a release that knew no other.
+	Group string `json:"group,omitempty"`
 }
 
 // FlatPaths reports whether a store has identified an hdfs sink as one from an earlier release.
@@ -46,19 +49,21 @@ type Origin struct {
 
 // IDs are the Identity.IDs that a cluster has given out, by "agent/a1" or "agent/a1/source/r1".
 // Those that equal the name are left out. A sink with Identity.NestedPaths also has
-// "agent/a1/sink/k1/paths", which older nodes and hosts ignore.
+// "agent/a1/sink/k1/paths", and an Identity.Group is "agent/a1/source/r1/group", which older nodes and hosts ignore.
 type IDs map[string]string
 
 const (
 	pathsSuffix = "/paths"
 	pathsNested = "nested"
+	groupSuffix = "/group"
 )
 
 // Renames returns only the entries that are IDs.
 func (ids IDs) Renames() IDs {
 	renames := maps.Clone(ids)
 	maps.DeleteFunc(renames, func(key, value string) bool {
-		return strings.HasSuffix(key, pathsSuffix) && value == pathsNested
+		return strings.HasSuffix(key, pathsSuffix) && value == pathsNested ||
+			strings.HasSuffix(key, groupSuffix) && strings.HasPrefix(value, OwnGroupPrefix)
 	})
 	return renames
 }
@@ -93,6 +98,9 @@ func (t *Topology) IDs() IDs {
 		if identity.NestedPaths {
 			ids[key+pathsSuffix] = pathsNested
 		}
+		if identity.Group != "" {
+			ids[key+groupSuffix] = identity.Group
+		}
 	})
 	return ids
 }
@@ -102,6 +110,7 @@ func (t *Topology) SetIDs(ids IDs) {
 	t.eachIdentity(func(key, name string, identity *Identity) {
 		identity.ID = cmp.Or(ids[key], name)
 		identity.NestedPaths = ids[key+pathsSuffix] == pathsNested
+		identity.Group = ids[key+groupSuffix]
 	})
 }
 

@@ -7,6 +7,7 @@ import "github.com/sluicehq/sluice/topologies/kinds"
 // Topology is everything one definition deploys.
 type Topology struct {
 	Name    string // the file's base name unless the file says otherwise
+	Named   bool   // the file does say so
 	Agents  []Agent
 	Topics  []Topic
 	Schemas []Schema
@@ -23,6 +24,8 @@ type Agent struct {
 	Groups   []Group
 	// Compat is true where Flume's defects are wanted too (compat=flume).
 	Compat bool
+	// OwnGroups is true where a new kafka source or channel gets an Identity.Group: in YAML, without Compat.
+	OwnGroups bool
 	// Placement and Instances say where in a cluster it runs; see Placed.
 	Placement, Instances Value
 	Identity             Identity

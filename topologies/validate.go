@@ -19,6 +19,7 @@ func Validate(t *Topology) []Fault {
 		v.agent(&t.Agents[i])
 	}
 	v.sharedFolders(t)
+	v.splitTopics(t)
 	for i := range t.Topics {
 		v.topic(&t.Topics[i])
 	}

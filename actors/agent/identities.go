@@ -82,6 +82,14 @@ func IdentifiedIn(dir string, a *topologies.Agent) *topologies.Agent {
 	return a
 }
 
+// IdentifiedAsNew returns t with the identities that it gets where nothing has run.
+func IdentifiedAsNew(t *topologies.Topology) *topologies.Topology {
+	return rename.Table{}.Resolve(t, nil).Topology
+}
+
+// Related reports whether next looks like a version of old, by what the two read and write.
+func Related(old, next *topologies.Topology) bool { return rename.Related(old, next) }
+
 func (s *Identities) read() {
 	table, err := s.file.Read()
 	s.use(table)
@@ -97,6 +105,12 @@ type Identified struct {
 	Warnings map[string]string
 
 	from map[string]rename.Names
+}
+
+// HasRun reports whether the component with this topologies.Change.Part continues one that has run here.
+func (t Identified) HasRun(part string) bool {
+	_, found := t.from[part]
+	return found
 }
 
 // Annotate adds to a plan that leads to the topology what a comparison of two versions cannot know.

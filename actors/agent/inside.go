@@ -3,7 +3,9 @@ package agent
 import (
 	"net"
 
+	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
@@ -25,6 +27,11 @@ func (g *Agent) insideFor(kind, name string) clientprops.Inside {
 		}
 		return conn
 	}
+}
+
+// insideOf is insideFor with the component's own consumer group, for which it needs no ACL.
+func (g *Agent) insideOf(c *topologies.Component) clientprops.Inside {
+	return channel.WithPrivate(g.insideFor(string(c.Kind.Category), c.Name), "", c.OwnGroup())
 }
 
 // topics is Env.Topics for the agent's sinks, which ACLs know by the agent's name.

@@ -52,9 +52,10 @@ func fates(plan topologies.Plan) map[kinds.Category]map[string]topologies.Action
 	return fate
 }
 
-// sourceSettings keeps the files that an edge host has placed for a source where they were before a rename.
+// sourceSettings adds a source's own group, and keeps the files that an edge host has placed for it
+// where they were before a rename.
 func (g *Agent) sourceSettings(c *topologies.Component) topologies.Settings {
-	s := c.Settings
+	s := c.SettingsWithGroup()
 	for property, v := range s.Values() {
 		if dir, name := filepath.Split(v.Text); rename.PlacedByHost(property, v) && name == g.name+"."+c.Name {
 			s = s.With(property, topologies.Value{Text: dir + g.StateName() + "." + c.StateName()})

@@ -17,6 +17,8 @@ import (
 // Verify tries the remote target of c, a component of a, without moving an event. It says
 // what that has shown and what it has not. The error is errors.ErrUnsupported if c has none.
 func Verify(ctx context.Context, a *topologies.Agent, c *topologies.Component) (checked, unchecked string, err error) {
+	c = new(*c)
+	c.Settings = c.SettingsWithGroup()
 	switch {
 	case c.Kind == nil:
 	case c.Kind.Category == kinds.Source:

@@ -39,7 +39,7 @@ func NewLog(agent, name, servers string, s topologies.Settings, inside clientpro
 		return nil, err
 	}
 	seeds := kgo.SeedBrokers(strings.Split(servers, ",")...)
-	way := withPrivate(inside, k.topic, k.topic).Option(logDial)
+	way := WithPrivate(inside, k.topic, k.topic).Option(logDial)
 	k.producing = &clientprops.Client{Options: []kgo.Opt{seeds, way, kgo.RecordPartitioner(kgo.StickyPartitioner()), kgo.UnknownTopicRetries(4)}}
 	k.consuming = kafkaclient.Config{
 		Options: []kgo.Opt{seeds, way, kgo.MetadataMinAge(clientprops.LookAgain), kgo.SessionTimeout(logSession), kgo.HeartbeatInterval(logSession / 5)},

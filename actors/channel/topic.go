@@ -34,7 +34,7 @@ func (spec *Spec) ReadTopic(servers string, s topologies.Settings, inside client
 		group = "sluice." + agentID + "." + id
 		privateGroup = group
 	}
-	inside = withPrivate(inside, name, privateGroup)
+	inside = WithPrivate(inside, name, privateGroup)
 	spec.topic = topicreader.New(topicreader.Config{
 		Topic: topic, StateTopic: name, Group: group, Latest: strings.EqualFold(s.String("start"), "latest"), Log: log,
 		Lineage: spec.Lineage, Fields: spec.RecordFields,
@@ -58,9 +58,9 @@ func topicSnapshot(stats topicreader.Stats) Snapshot {
 // Deprecated: a copy now continues after an offset gap, so no position skips new records.
 var RewindTopicState = topicreader.Rewind
 
-// withPrivate tells the broker which topic and group ("": none) exist only for this
+// WithPrivate tells the broker which topic and group ("": none) exist only for this
 // channel, so that the agent needs no ACLs for them.
-func withPrivate(inside clientprops.Inside, topic, group string) clientprops.Inside {
+func WithPrivate(inside clientprops.Inside, topic, group string) clientprops.Inside {
 	if inside == nil {
 		return nil
 	}

@@ -44,6 +44,9 @@ func (h *agentHost) runOrRestore(ctx context.Context, old, t *topologies.Topolog
 	for _, part := range slices.Sorted(maps.Keys(identified.Warnings)) {
 		h.env.Log.Warn("a change may repeat events or leave them behind", "component", part, "why", identified.Warnings[part])
 	}
+	for _, s := range h.splits(identified.Topology) {
+		h.env.Log.Warn("two topologies split a topic", "why", s.String(), "fix", topologies.SplitRemedy)
+	}
 	next := *identified.Topology
 	next.Agents = slices.DeleteFunc(slices.Clone(next.Agents), func(a topologies.Agent) bool { return !here(a.Name) })
 	if err := h.changeOrRestore(ctx, old, &next); err != nil {
@@ -109,7 +112,7 @@ func (h *agentHost) diff(old, t *topologies.Topology) (topologies.Plan, error) {
 	}
 	p := topologies.Diff(old, next.Topology)
 	next.Annotate(p)
-	return p, nil
+	return p, h.checkSplits(p, next)
 }
 
 // IDs returns the component IDs that t gets as the next version of its topology.

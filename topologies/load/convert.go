@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/flume"
 	"github.com/sluicehq/sluice/topologies/internal/redact"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // Convert turns a configuration in one of Flume's forms into YAML. Comments stay
@@ -22,7 +23,7 @@ func Convert(files []flume.File, o Options) ([]byte, []topologies.Fault, error) 
 	if err != nil {
 		return nil, nil, err
 	}
-	c := &converter{parsed: parsed, byKey: map[string]flume.Property{}, faults: parsed.Faults}
+	c := &converter{parsed: parsed, byKey: map[string]flume.Property{}, faults: parsed.Faults, compat: o.Compat}
 	for _, p := range parsed.Properties {
 		c.byKey[strings.TrimSpace(p.Key)] = p
 	}
@@ -39,6 +40,7 @@ type converter struct {
 	parsed *flume.Parsed
 	byKey  map[string]flume.Property
 	faults []topologies.Fault
+	compat bool
 }
 
 func (c *converter) leftOut(p flume.Property, format string, args ...any) {
@@ -160,7 +162,22 @@ func (c *converter) component(agent, word, name string) *yaml.Node {
 		}
 		out.add(property, value, p.Comments)
 	}
+	c.keepGroup(out, word, prefix)
 	return out.node
+}
+
+// keepGroup writes out Flume's default consumer group, which has the component's offsets and is not YAML's default.
+func (c *converter) keepGroup(out mapping, word, prefix string) {
+	category := kinds.Category(strings.TrimSuffix(word, "s"))
+	kind, _ := kinds.Lookup(category, strings.TrimSpace(c.byKey[prefix+"type"].Value))
+	if component := (topologies.Component{Kind: kind}); c.compat || !component.HasGroup() {
+		return
+	}
+	p, _ := kind.Property(topologies.GroupProperty)
+	written := func(name string) bool { return field(out.node, name) != nil }
+	if !written(p.Name) && !slices.ContainsFunc(p.Old, written) {
+		out.add(p.Name, scalar(p.DefaultFor(true)), []string{"Flume's default, which has the offsets"})
+	}
 }
 
 var (

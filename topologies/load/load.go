@@ -128,7 +128,7 @@ func Read(files []flume.File, o Options) (*topologies.Topology, []topologies.Fau
 	}
 	for _, f := range files {
 		if IsYAML(f.Name) != IsYAML(files[0].Name) {
-			return &topologies.Topology{Name: baseName(files[0].Name)}, []topologies.Fault{{
+			return &topologies.Topology{Name: BaseName(files[0].Name)}, []topologies.Fault{{
 				Code: "SL0155", Severity: topologies.Error, Pos: topologies.Pos{File: f.Name},
 				Message: fmt.Sprintf("%s and %s are in different formats; a topology is either YAML or Flume properties", files[0].Name, f.Name),
 				Hint:    "convert one with: sluice convert",
@@ -172,7 +172,8 @@ func judged(read, validated []topologies.Fault) []topologies.Fault {
 	return read
 }
 
-func baseName(name string) string {
+// BaseName is the name of a topology that declares none, by its first file or folder.
+func BaseName(name string) string {
 	base := filepath.Base(filepath.ToSlash(name))
 	return strings.TrimSuffix(base, filepath.Ext(base))
 }

@@ -32,7 +32,7 @@ type yamlReader struct {
 
 func readYAML(files []flume.File, o Options) (*topologies.Topology, []topologies.Fault) {
 	read := func(onHosts map[string]string) *yamlReader {
-		r := &yamlReader{o: o, t: &topologies.Topology{Name: baseName(files[0].Name)}, onHosts: onHosts}
+		r := &yamlReader{o: o, t: &topologies.Topology{Name: BaseName(files[0].Name)}, onHosts: onHosts}
 		for _, f := range files {
 			r.document(f)
 		}
@@ -44,6 +44,7 @@ func readYAML(files []flume.File, o Options) (*topologies.Topology, []topologies
 	}
 	for i := range r.t.Agents {
 		r.t.Agents[i].SetCompat(r.compat || o.Compat)
+		r.t.Agents[i].OwnGroups = !r.t.Agents[i].Compat
 	}
 	r.wanted(files[0].Name)
 	for _, f := range topologies.Validate(r.t) {
@@ -152,7 +153,7 @@ func (r *yamlReader) document(f flume.File) {
 			}
 		case "name":
 			if r.name(value, "the topology") {
-				r.t.Name = value.Value
+				r.t.Name, r.t.Named = value.Value, true
 			}
 		case "compat":
 			if r.compat = value.Value == "flume"; !r.compat {

@@ -92,6 +92,10 @@ func (table Table) resolve(t *topologies.Topology, busy []string, stored []Names
 		a.inherit(agents.from[a], review.from)
 	}
 	assign(next, agents.from, known)
+	groups := groups{topology: t, partial: partial, stored: stored, from: review.from}
+	for i, a := range next {
+		groups.decide(a, agents.from[a], &t.Agents[i])
+	}
 	gone := agents.unfollowed(own)
 	others := filter(agents.unfollowed(known), func(a *Agent) bool { return !slices.Contains(gone, a) })
 	for _, a := range gone {

@@ -47,6 +47,7 @@ type Target struct {
 
 // connect tries the targets of the agents of t that would run, and returns them in the order of the agents' lists.
 func connect(ctx context.Context, t *topologies.Topology, runs []string, timeout time.Duration) []Target {
+	t = agent.IdentifiedAsNew(t) // for its consumer groups
 	var tried []*Target
 	var all sync.WaitGroup
 	slots := make(chan struct{}, connectsMax)

@@ -173,7 +173,7 @@ func settingsOf(c *ComponentState, agents []topologies.Agent, agentName string) 
 		}
 		for _, defined := range map[string][]topologies.Component{Source: a.Sources, Channel: a.Channels, Sink: a.Sinks}[c.Category] {
 			if defined.Name == c.Name {
-				return defined.Settings.Afresh(), true
+				return defined.SettingsWithGroup().Afresh(), true
 			}
 		}
 	}
