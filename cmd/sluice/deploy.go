@@ -33,7 +33,7 @@ restores the previous version and exits non-zero. To preview a deployment, use s
 	help.SetType(cmd.Flags(), "failure-budget", "count")
 	cmd.MarkFlagsMutuallyExclusive("rollout", "no-wait")
 	cmd.RunE = nodeflags.Connected(client, func(c *admin.Client, args []string) error {
-		d, err := def.Read(args...)
+		d, err := def.ReadFor(cmd, c, args...)
 		if err != nil {
 			return err
 		}

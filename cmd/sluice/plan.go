@@ -23,7 +23,7 @@ one would refuse it.`,
 	}
 	form, client, def := cli.WithOutput(cmd), nodeflags.WithServer(cmd), nodeflags.WithDefinition(cmd)
 	cmd.RunE = nodeflags.Connected(client, func(c *admin.Client, args []string) error {
-		d, err := def.Read(args...)
+		d, err := def.ReadFor(cmd, c, args...)
 		if err != nil {
 			return err
 		}

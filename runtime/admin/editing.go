@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io/fs"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 
@@ -84,6 +85,11 @@ func (h editingHandlers) definition(w http.ResponseWriter, r *http.Request) {
 		source.Masked = append(source.Masked, topologies.MaskFile(f.Text))
 	}
 	conclude(w, source, err)
+}
+
+// TopologySource returns the deployed definition of a topology, with its secrets.
+func (c *Client) TopologySource(ctx context.Context, name string) (TopologySource, error) {
+	return get[TopologySource](ctx, c, "/api/v1/topology/definition?name="+url.QueryEscape(name))
 }
 
 func (h editingHandlers) planRollback(_ context.Context, b Back) (deploy.RolledBack, error) {

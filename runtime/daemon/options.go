@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"cmp"
+	"fmt"
 	"io"
 	"log/slog"
 	"time"
@@ -100,7 +101,19 @@ func (o Options) definitions() ([]deploy.Definition, error) {
 		}
 		defs = append(defs, def)
 	}
-	return defs, nil
+	return defs, checkNames(defs)
+}
+
+// checkNames refuses two definitions of one name: the second would replace the first.
+func checkNames(defs []deploy.Definition) error {
+	seen := map[string][]string{}
+	for _, def := range defs {
+		if first, twice := seen[def.Name]; twice && len(first) > 0 && len(def.Paths) > 0 {
+			return badConfig{fmt.Errorf("%s and %s are both the topology %s; rename one file, or in YAML give each its own name: NAME", first[0], def.Paths[0], def.Name)}
+		}
+		seen[def.Name] = def.Paths
+	}
+	return nil
 }
 
 // badConfig marks an error as deploy.ErrBadConfig without changing its text.

@@ -1,9 +1,9 @@
 package deploy
 
 import (
+	"cmp"
 	"encoding/json"
 	"os"
-	"path/filepath"
 	"strings"
 	"unicode/utf8"
 
@@ -18,7 +18,7 @@ import (
 // Definition is a topology as its files tell it. Texts travel and not parsed
 // topologies, so that places in messages stay those of the user's files.
 type Definition struct {
-	Name  string `json:"name"` // empty: the base name of the first file
+	Name  string `json:"name"` // empty: the one that the files declare, or else the base name of the first
 	Files []File `json:"files"`
 	// Paths are where they were read from: files and folders.
 	Paths []string `json:"paths,omitempty"`
@@ -77,10 +77,15 @@ func ReadDefinition(d Definition, paths ...string) (Definition, error) {
 		d.Files = append(d.Files, File{Name: f.Name, Text: string(f.Data)})
 	}
 	if d.Name == "" {
-		base := filepath.Base(paths[0])
-		d.Name = strings.TrimSuffix(base, filepath.Ext(base))
+		d.Name = cmp.Or(d.DeclaredName(), load.BaseName(paths[0]))
 	}
 	return d, nil
+}
+
+// DeclaredName is the name that the files give their topology, or "".
+func (d Definition) DeclaredName() string {
+	files, _ := d.Inputs(false)
+	return load.DeclaredName(files)
 }
 
 // Inputs returns d as the readers in topologies/flume and topologies/load take it, with

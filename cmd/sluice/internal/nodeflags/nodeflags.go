@@ -77,7 +77,7 @@ type DefinitionFlags struct {
 func WithDefinition(cmd *cobra.Command) *DefinitionFlags {
 	f := &DefinitionFlags{}
 	cmd.Flags().StringVarP(&f.agent, "name", "n", "", "use only this agent from the files")
-	cmd.Flags().StringVar(&f.name, "as", "", "topology name (default: the file's base name)")
+	cmd.Flags().StringVar(&f.name, "as", "", "topology name (default: the name in the file, or else the file's base name)")
 	cmd.Flags().BoolVar(&f.Lenient, "lenient", false, "skip invalid components and run the rest, as Flume does")
 	cli.WithCompat(cmd, &f.Compat)
 	cli.WithProperties(cmd, &f.properties)

@@ -1,6 +1,7 @@
 package remoteconf
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -62,7 +63,7 @@ func (l *Location) Read(ctx context.Context, def deploy.Definition) (deploy.Defi
 	} else if err != nil {
 		return def, &cli.ExitError{Code: cli.ExitUnreachable, Err: err}
 	}
-	def.Name, def.Paths, def.Remote = def.Agent, s.names(), s
+	def.Name, def.Paths, def.Remote = cmp.Or(def.DeclaredName(), def.Agent), s.names(), s
 	return def, nil
 }
 
