@@ -136,7 +136,7 @@ func (d *drain) turn(ctx context.Context, i int) error {
 	err := o.injectedError()
 	if err == nil {
 		began := time.Now()
-		err = o.sink.Deliver(ctx, &o.batch)
+		err = o.deliver(ctx)
 		o.shrink.note(l.Records, time.Since(began), err)
 		o.lookahead = lookaheadAfter(l, err)
 	}
@@ -347,6 +347,7 @@ func (d *drain) finish() error {
 		}
 		o.sink = nil
 		errs = append(errs, o.failure())
+		o.real.close()
 		o.taker.Close()
 	}
 	d.members = nil
@@ -361,6 +362,7 @@ func (d *drain) drop() {
 		if sink, ok := o.sink.(Abandoner); ok {
 			sink.Abandon()
 		}
+		o.real.close()
 		o.taker.Close()
 	}
 	d.members = nil

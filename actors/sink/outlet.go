@@ -20,6 +20,7 @@ type outlet struct {
 	*Member
 	d       *drain
 	sink    Sink
+	real    *realSink
 	taker   supply
 	topic   *letterSupply // taker, behind a topic channel
 	every   time.Duration // between two commits
@@ -126,6 +127,9 @@ func (o *outlet) make(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := o.makeReal(ctx); err != nil {
+		return err
+	}
 	portable := o.Channel.Topic() != nil
 	o.watched.Store(new(watched(slowStart(time.Now()))))
 	o.sink, err = build(o.Settings, api.Env{
@@ -133,7 +137,7 @@ func (o *outlet) make(ctx context.Context) error {
 		Counters: &o.Counters, Sole: o.Sole, Portable: portable, Schemas: o.d.Schemas,
 		StagingDir: o.d.stagingDir(o.StateName()), AdmitStaging: o.d.admitStaging, StagingCipher: o.d.cipher(),
 		ScratchDir:  below(o.d.Scratch, o.StateName()),
-		OnPanic:     func(value any, stack []byte) { o.d.end(&runloop.Crash{Reason: value, Stack: stack}) },
+		OnPanic:     o.panicked,
 		Keep:        o.taker.keep,
 		Checkpoints: checkpointsOf(ctx, o.taker),
 		Draining:    o.d.draining,
@@ -172,6 +176,11 @@ func (o *outlet) make(ctx context.Context) error {
 		o.every = commitEveryDisk
 	}
 	return nil
+}
+
+// panicked is api.Env.OnPanic.
+func (o *outlet) panicked(value any, stack []byte) {
+	o.d.end(&runloop.Crash{Reason: value, Stack: stack})
 }
 
 // most is how many records o takes at once.

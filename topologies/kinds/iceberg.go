@@ -3,6 +3,7 @@ package kinds
 var icebergSink = &Kind{
 	Category: Sink, Name: "iceberg",
 	Abilities:     ExactlyOnce | NeedsTopic,
+	StandIn:       StandIn{Name: "scratch tables"},
 	Meaning:       "Writes each topic of a topic channel to an Iceberg table, with upserts by key, and maintains the tables.",
 	Note:          "sluice only",
 	BatchProperty: "batchSize",

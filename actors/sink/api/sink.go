@@ -159,6 +159,9 @@ type Env struct {
 	// and must create, recover and clean up nothing: another instance may be running.
 	// A custom kind gets ValidateOnly with it, and looks at VerifyOnly first.
 	VerifyOnly bool
+	// Rehearsal is for sluice's own sinks under sluice test. Only their dead letters are looked at,
+	// and they must reach no server that their settings do not name.
+	Rehearsal bool
 	// Faults.Now is the node's wall time, which sluice chaos can shift. It works on nil.
 	Faults *faultpoint.Set
 	// Schemas decodes bodies that have a schema id. It works on nil.

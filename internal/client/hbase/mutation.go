@@ -44,8 +44,8 @@ func (m *Mutation) size() int {
 	return n
 }
 
-// check says why HBase can never take m.
-func (c *Config) check(m *Mutation) error {
+// Check says why HBase can never take m.
+func (c *Config) Check(m *Mutation) error {
 	switch {
 	case len(m.Row) == 0:
 		return errors.New("the row key is empty")

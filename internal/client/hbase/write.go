@@ -22,7 +22,7 @@ func (c *Client) Write(ctx context.Context, mutations []Mutation, reject func(i 
 	chunk, size := make([]int, 0, min(len(mutations), maxChunkMutations)), 0
 	for i := range mutations {
 		m := &mutations[i]
-		if err := c.config.check(m); err != nil {
+		if err := c.config.Check(m); err != nil {
 			reject(i, err)
 			continue
 		}

@@ -103,7 +103,7 @@ func startHDFS(open Open, settings hdfsSettings, s topologies.Settings, env api.
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	h.stop = stop
-	*h.schemas = schemaStore{h.at, h.files.backend, ctx}
+	*h.schemas = schemaStore{h.at, h.files.backend, ctx, env.Rehearsal}
 	h.Check = h.files.check
 	if !env.Compat && !env.VerifyOnly {
 		h.orphans.Go(func() { defer h.env.Recover(); h.adoptOrphans(ctx) })

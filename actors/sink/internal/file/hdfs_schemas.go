@@ -27,6 +27,8 @@ type schemaStore struct {
 	at      Location
 	backend Backend
 	ctx     context.Context
+	// rehearsal takes every schema as present: it is in production, which a test does not reach.
+	rehearsal bool
 }
 
 // maxPathBytes and maxPathDepth are HDFS's own limits.
@@ -61,6 +63,9 @@ func checkSchemaURL(s topologies.Settings, at Location) {
 
 // open is a format.SchemaOpener.
 func (s *schemaStore) open(url string) (io.ReadCloser, error) {
+	if s.rehearsal {
+		return io.NopCloser(strings.NewReader(`"bytes"`)), nil
+	}
 	name, err := schemaPath(s.at, url)
 	if err != nil {
 		return nil, err

@@ -40,7 +40,11 @@ func New(s topologies.Settings, env api.Env) (api.Sink, error) {
 	if err != nil {
 		return nil, err
 	}
-	k := &sink{settings: settings, env: env, client: hbase.New(settings.config), ids: identifier{env: env}}
+	k := &sink{settings: settings, env: env, ids: identifier{env: env}}
+	if env.Rehearsal {
+		return rehearsal{k}, nil
+	}
+	k.client = hbase.New(settings.config)
 	k.probing, k.endProbe = context.WithCancel(context.Background())
 	k.probe.Pending = "connecting to HBase through ZooKeeper " + settings.config.ZooKeeper.String()
 	k.probe.Check = func() error {
@@ -92,17 +96,23 @@ func (k *sink) Deliver(ctx context.Context, batch *api.Batch) error {
 
 // put writes the rows of events, and marks those that become dead letters.
 func (k *sink) put(ctx context.Context, events []event) error {
-	deadLetter := func(e *event, code string, reason error) {
-		e.dead = true
-		k.env.DeadLetter(e.slab, e.index, code, reason.Error())
-	}
+	k.serialize(events)
+	return k.client.Write(ctx, k.rows.puts, func(i int, reason error) { k.deadLetter(k.rows.events[i], codeRejected, reason) })
+}
+
+// serialize makes k.rows of events.
+func (k *sink) serialize(events []event) {
 	k.rows.reset()
 	for i := range events {
 		if err := k.serializer.serialize(&events[i], &k.rows); err != nil {
-			deadLetter(&events[i], codeSerializer, err)
+			k.deadLetter(&events[i], codeSerializer, err)
 		}
 	}
-	return k.client.Write(ctx, k.rows.puts, func(i int, reason error) { deadLetter(k.rows.events[i], codeRejected, reason) })
+}
+
+func (k *sink) deadLetter(e *event, code string, reason error) {
+	e.dead = true
+	k.env.DeadLetter(e.slab, e.index, code, reason.Error())
 }
 
 // count adds the events that were stored to the serializer's counter. It follows the

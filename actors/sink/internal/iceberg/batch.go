@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/actors/internal/recordfield"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/catalog"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -46,6 +47,13 @@ func (b *batch) reset() {
 		b.data = nil
 	}
 	b.rows, b.data, b.letters, b.touched = b.rows[:0], b.data[:0], b.letters[:0], b.touched[:0]
+}
+
+// setAside makes dead letters of the records that have no row.
+func (b *batch) setAside(env api.Env) {
+	for _, l := range b.letters {
+		env.DeadLetter(l.slab, l.index, "serialize", l.reason)
+	}
 }
 
 // make makes the rows of views, and returns once their tables have the columns for them.

@@ -73,6 +73,9 @@ func New(s topologies.Settings, env api.Env) (api.Sink, error) {
 // start takes over c.
 func start(set *settings, env api.Env, c catalog.Catalog) (api.Sink, error) {
 	topics, ok := env.Checkpoints.(checkpoint.Topics)
+	if ok && env.Rehearsal {
+		return newRehearsal(set, env, c, topics), nil
+	}
 	if !ok || env.ScratchDir == "" {
 		c.Close()
 		return nil, errors.New("an iceberg sink needs a channel of type topic")
@@ -182,9 +185,7 @@ func (s *sink) Deliver(ctx context.Context, b *api.Batch) error {
 			s.read(p.table, s.backlog.number, p.oldestMs)
 		}
 	}
-	for _, l := range s.batch.letters {
-		s.env.DeadLetter(l.slab, l.index, "serialize", l.reason)
-	}
+	s.batch.setAside(s.env)
 	return nil
 }
 

@@ -85,6 +85,7 @@ func (c *clues) read(each component) {
 			want(name, anyValue)
 		}
 	}
+	c.readSerializer(each)
 	mapped := map[string]string{} // by header, the first value that a selector maps
 	for _, p := range each.parts(kinds.Selector) {
 		for _, name := range slices.Sorted(maps.Keys(p.Values)) {

@@ -38,6 +38,8 @@ type outcome struct {
 	arrivals []arrival
 	// stopped names what dropped or rejected the event, if anything did.
 	stopped string
+	// refused says that a sink makes a dead letter of it, though others may take it.
+	refused bool
 	// java says that a Java class is on the route. It is taken to change nothing.
 	java bool
 	// volatile are the channels on the route that a crash empties.
@@ -46,7 +48,7 @@ type outcome struct {
 
 // usable reports whether the event arrives and can be recognised.
 func (o outcome) usable() bool {
-	return len(o.arrivals) > 0 && !slices.ContainsFunc(o.arrivals, func(a arrival) bool { return !strings.Contains(a.Body, marker) })
+	return len(o.arrivals) > 0 && !o.refused && !slices.ContainsFunc(o.arrivals, func(a arrival) bool { return !strings.Contains(a.Body, marker) })
 }
 
 // fill makes the behaviour test's event from a template.
@@ -119,6 +121,10 @@ func (g graph) drain(o *outcome, channel component, a arrival, hops int) (ends [
 		return []arrival{a}
 	}
 	for _, sink := range sinks {
+		if sink.refuses(a.Body) {
+			o.stopped, o.refused = "the serializer of sink "+g.name(sink), true
+			continue
+		}
 		next := g.next(sink)
 		for _, source := range next {
 			ends = append(ends, g.enter(o, g.reader(source), a, hops+1)...)

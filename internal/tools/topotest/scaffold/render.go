@@ -20,7 +20,7 @@ func (p *firstTest) notes() (notes []string) {
 		notes = append(notes, `the values under "env" and "sys" are made up; change those that decide where events go`)
 	}
 	switch {
-	case len(p.outcome.arrivals) == 0 && p.outcome.stopped != "":
+	case p.outcome.refused, len(p.outcome.arrivals) == 0 && p.outcome.stopped != "":
 		notes = append(notes, p.outcome.stopped+" stops the made-up event; replace each body with a real one, and keep {{id}} in those of the loads")
 	case !p.outcome.usable():
 		notes = append(notes, "the made-up event does not arrive with its {{id}}; replace each body with a real one, and put {{id}} in a part that the topology keeps")

@@ -58,6 +58,9 @@ func (c *component) rewrite() {
 	}
 	c.copy(kind, "", values)
 	c.values["type"] = c.Kind.Name
+	if c.HasGroup() && !c.agent.OwnGroups && c.Settings.Written(topologies.GroupProperty) == "" {
+		c.values[topologies.GroupProperty] = c.Settings.String(topologies.GroupProperty) // the rewritten file is YAML
+	}
 	if rule.apply != nil {
 		rule.apply(c)
 	}
@@ -176,11 +179,7 @@ func (c *component) changed(property, with string) {
 
 // remove takes properties out. A name that ends in a dot stands for all that begin with it.
 func (c *component) remove(names ...string) {
-	maps.DeleteFunc(c.values, func(have, _ string) bool {
-		return slices.ContainsFunc(names, func(name string) bool {
-			return have == name || strings.HasSuffix(name, ".") && strings.HasPrefix(have, name)
-		})
-	})
+	maps.DeleteFunc(c.values, func(have, _ string) bool { return isAmong(have, names) })
 }
 
 var notInName = regexp.MustCompile(`[^\w.-]+`)

@@ -143,7 +143,7 @@ var standinCases = []struct {
 		send: standinHeaders{"a": "../../../../../../../../../../../../../..DIR"}, want: Arrival{Path: `.*/FlumeData\.\d+\.snappy`}},
 	{sink: "type = hdfs; hdfs.path = webhdfs://HOST:PORT/x; hdfs.fileType = CompressedStream; hdfs.codeC = gzip", askHeaders: true, send: standinHeaders{"a": "b"},
 		want: Arrival{Path: `webhdfs://HOST:PORT/x/FlumeData\.\d+\.gz`, Headers: standinHeaders{"a": "b"}}},
-	{sink: "type = hdfs; hdfs.path = file://DIR; serializer = parquet; serializer.schemaFile = DIR/s.avsc", want: Arrival{Path: `file://DIR/FlumeData\.\d+\.parquet`}},
+	{sink: "type = hdfs; hdfs.path = file://DIR; serializer = parquet", want: Arrival{Path: `file://DIR/FlumeData\.\d+\.parquet`}},
 	{sink: "type = hdfs; hdfs.path = DIR; hdfs.fileType = DataStream; serializer = avro_event; serializer.compressionCodec = snappy", want: Arrival{Path: `DIR/FlumeData\.\d+`}},
 	{sink: "type = http; endpoint = http://HOST:PORT/in", want: Arrival{Path: "http://HOST:PORT/in"}},
 	{sink: "type = http; endpoint = http://HOST:PORT/in; batchFormat = array; compression = gzip; headers.X-Key = k", want: Arrival{Path: "http://HOST:PORT/in"}},

@@ -101,6 +101,7 @@ var standIns = map[string]rule{
 	"bulk server":             {apply: elasticsearchSink},
 	"consumer":                {apply: kafkaSink},
 	"elasticsearch sink":      {swapped: true, apply: hbaseSink},
+	"scratch tables":          {swapped: true, apply: icebergSink},
 	"test key":                {applyPart: redactKey},
 	"default part":            {swapped: true},
 }

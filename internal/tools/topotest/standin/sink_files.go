@@ -27,6 +27,7 @@ func splitStore(text string) (store, dir string) {
 
 func fileRollSink(c *component) {
 	dir, production := c.dir("out"), c.Settings.String("sink.directory")
+	c.rehearseFiles("sink.serializer", map[string]string{"sink.directory": c.dir("real")})
 	c.values["sink.directory"] = dir
 	c.moved("sink.directory", "a scratch directory")
 	if c.part(kinds.Serializer, "sink.serializer") == "parquet" && !c.Settings.Has("sink.pathManager.extension") {
@@ -40,6 +41,7 @@ func fileRollSink(c *component) {
 func hdfsSink(c *component) {
 	root := c.dir("out")
 	store, pattern := splitStore(c.Settings.String("hdfs.path"))
+	c.rehearseFiles("serializer", map[string]string{"hdfs.path": "file://" + below(c.dir("real"), pattern), "hdfs.rollCount": "0", "hdfs.rollSize": "0"})
 	c.values["hdfs.path"] = "file://" + below(root, pattern)
 	c.moved("hdfs.path", "a scratch directory")
 
@@ -137,6 +139,6 @@ func (c *component) serializer(property string) decoder {
 	}
 	c.remove(property + ".")
 	c.values[property] = "avro_event"
-	c.changed(property, why)
+	c.changed(property, c.afterRehearsal(why))
 	return decodeAvroEvents
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/internal/encoding/compression"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // serveHTTP starts a server for a sink, and returns its URL. handle turns the body of a POST
@@ -53,6 +54,7 @@ func readBody(w http.ResponseWriter, r *http.Request) (_ []byte, err error) {
 
 func httpSink(c *component) {
 	if c.wantsHeaders() {
+		c.rehearse("", map[string]string{"endpoint": c.serveHTTP("{}", func([]byte) (string, error) { return "{}", nil })})
 		swapForCollector(c)
 		return
 	}
@@ -99,8 +101,11 @@ func elasticsearchSink(c *component) {
 // hbaseSink swaps in the sink with the same guarantee: both derive a key from the event's
 // position in its channel, so that a retry overwrites.
 func hbaseSink(c *component) {
+	if c.part(kinds.HBaseSerializer, "serializer") != "" {
+		c.rehearse("table columnFamily serializer serializer.", nil)
+	}
 	c.values["type"], c.values["indexNameBuilder"], c.values["batchSize"] = "elasticsearch", "simple", c.swappedBatchSize()
-	c.changed("type", "an elasticsearch sink to a receiver on loopback")
+	c.changed("type", c.afterRehearsal("an elasticsearch sink to a receiver on loopback"))
 	c.receiveBulk(&bulkReceiver{table: c.Settings.String("table")})
 }
 

@@ -39,7 +39,7 @@ func swapForCollector(c *component) {
 	})
 	c.values["type"], c.values["batch-size"] = "avro", c.swappedBatchSize()
 	// A local sink that is swapped does nothing with an event that a test could miss.
-	c.note(c.pos("type"), c.shown("type"), "an avro sink to a receiver on loopback", !c.Kind.Has(kinds.Local))
+	c.note(c.pos("type"), c.shown("type"), c.afterRehearsal("an avro sink to a receiver on loopback"), !c.Kind.Has(kinds.Local))
 	c.receive(&rpcReceiver{})
 }
 

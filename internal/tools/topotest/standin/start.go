@@ -11,6 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/sluicehq/sluice/internal/pipeline/rehearsal"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/flume"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -23,6 +24,7 @@ type rewriter struct {
 	components []*component
 	ports      map[int]bool // that are given out
 	kafka      *kafkaPlan
+	real       rehearsal.Sinks
 }
 
 // Start rewrites the topology into o.Dir and starts its stand-ins. It starts no node.
@@ -37,7 +39,7 @@ func Start(o Options) (*Topology, error) {
 	if strings.ContainsAny(o.Dir, "%*?,") { // they mean something in the properties that will hold it
 		return nil, fmt.Errorf("the scratch directory %s has one of %% * ? , in its name; set TMPDIR to another", o.Dir)
 	}
-	r := &rewriter{Options: o, out: &Topology{Original: original}, ports: map[int]bool{}}
+	r := &rewriter{Options: o, out: &Topology{Original: original}, ports: map[int]bool{}, real: rehearsal.Sinks{}}
 	if err := r.rewrite(); err != nil {
 		return nil, errors.Join(err, r.out.Close())
 	}
@@ -236,7 +238,11 @@ func (r *rewriter) write(document object) error {
 // environ passes on only what decides how text and times are read, and where Java is.
 func (r *rewriter) environ() error {
 	home := filepath.Join(r.Dir, "home")
-	r.out.Environ = []string{"HOME=" + home, "TMPDIR=" + home, "AWS_EC2_METADATA_DISABLED=true"}
+	realSinks, err := r.real.Write(filepath.Join(r.Dir, "real-sinks.json"))
+	if err != nil {
+		return err
+	}
+	r.out.Environ = []string{"HOME=" + home, "TMPDIR=" + home, "AWS_EC2_METADATA_DISABLED=true", realSinks}
 	names := []string{"TZ", "ZONEINFO", "LANG", "LC_ALL", "LC_CTYPE", "LC_TIME"}
 	if r.AllowJava {
 		names = append(names, "PATH", "JAVA_HOME", "FLUME_HOME", "FLUME_CLASSPATH")

@@ -1,0 +1,39 @@
+package iceberg
+
+import (
+	"context"
+
+	"github.com/sluicehq/sluice/actors/internal/checkpoint"
+	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/catalog"
+)
+
+// rehearsal is the sink under api.Env.Rehearsal: it makes tables and rows, and commits no row.
+// It leaves the channel's checkpoints to the stand-in.
+type rehearsal struct {
+	env    api.Env
+	router *router
+	batch  batch
+}
+
+func newRehearsal(set *settings, env api.Env, c catalog.Catalog, topics checkpoint.Topics) *rehearsal {
+	return &rehearsal{env: env, router: &router{
+		set: set, tables: newTables(c), topics: topics, status: newStatus(&env.Counters.Tables, env.Log),
+		state: api.State{}, keep: env.Keep, byTopic: map[string]*intake{}, byName: map[string]*intake{},
+	}}
+}
+
+func (r *rehearsal) Deliver(ctx context.Context, b *api.Batch) error {
+	defer r.batch.reset()
+	if err := r.batch.make(ctx, r.router, b.Views); err != nil {
+		return err
+	}
+	r.batch.setAside(r.env)
+	return nil
+}
+
+func (r *rehearsal) Close() error {
+	r.router.close()
+	r.router.tables.Close()
+	return nil
+}
