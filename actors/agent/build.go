@@ -136,7 +136,7 @@ func (g *Agent) spillableChannel(c *topologies.Component, spec *channel.Spec) er
 // part of what is read waits in memory for the sinks.
 func (g *Agent) kafkaChannel(c *topologies.Component, spec *channel.Spec) (err error) {
 	spec.Capacity, spec.ByteCapacity = channel.RemoteCapacity, heap/8
-	spec.Remote, err = channel.NewRemote(c.Settings, g.insideFor("channel", c.Name), g.env.Log.With("agent", g.name, "channel", c.Name))
+	spec.Remote, err = channel.NewRemote(c.SettingsWithGroup(), g.insideOf(c), g.env.Log.With("agent", g.name, "channel", c.Name))
 	return err
 }
 
@@ -356,7 +356,7 @@ func sole(a *topologies.Agent, c *topologies.Component) bool {
 func (g *Agent) sourceSpec(next *topologies.Agent, c *topologies.Component) *source.Spec {
 	dead := g.deadLetterQueue(c, true)
 	spec := &source.Spec{
-		Agent: g.name, Name: c.Name, Settings: g.sourceSettings(c), Compat: next.Compat, AllowExec: g.env.AllowExec, Inside: g.insideFor("source", c.Name),
+		Agent: g.name, Name: c.Name, Settings: g.sourceSettings(c), Compat: next.Compat, AllowExec: g.env.AllowExec, Inside: g.insideOf(c),
 		Dir: filepath.Join(g.env.Dir, "agents", g.StateName(), c.StateName()), AgentIdentity: g.identity, Identity: c.Identity,
 		// A request or call has one answer, and netcat tries a refused batch again line
 		// by line: none may be stored in part. A custom kind is promised the same.
