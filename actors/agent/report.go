@@ -163,9 +163,12 @@ func sourceStatus(p sourcePart, tree supervise.Part) (SourceStatus, source.Tally
 	st.Files = p.files(0)
 	st.Busy, st.LastEvent = p.ref.Busy(), p.ref.LastEvent()
 	st.troubled(p.ref.Trouble())
-	if st.DeadLetters = p.ref.DeadLetters(); len(st.DeadLetters) > 0 && st.Reason == "" && holdsLetters(p.spec.DeadLetterQueue) {
+	st.DeadLetters = p.ref.DeadLetters()
+	lettersWait := len(st.DeadLetters) > 0 && holdsLetters(p.spec.DeadLetterQueue)
+	if lettersWait && st.Reason == "" {
 		st.Reason = tree.Remark
 	}
+	st.showRejections(p.ref.Rejections(), lettersWait)
 	// What a source put is delivered as far as it is concerned.
 	st.Ledger = Ledger{Received: t.Received, Copied: t.Copied, Dropped: t.Dropped, Held: t.Held, Delivered: t.Put, DeadLettered: t.DeadLettered}
 	st.Ledger.Settle()

@@ -3,6 +3,7 @@ package agent
 import (
 	"time"
 
+	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/source/api"
 )
 
@@ -73,6 +74,8 @@ type SourceStatus struct {
 	Dropped map[string]int64 `json:"dropped,omitempty"`
 	// DeadLetters are the records in the source's dead-letter file, by interceptor.
 	DeadLetters map[string]int64 `json:"deadLetters,omitempty"`
+	// Rejections are the interceptors that could not process some events.
+	Rejections []source.Rejections `json:"rejections,omitempty"`
 	// JavaCounters are what its Java plugins count themselves, by group and name.
 	JavaCounters map[string]map[string]string `json:"javaCounters,omitempty"`
 }

@@ -30,23 +30,40 @@ type deadLetters struct {
 	spec       *Spec
 	self       *actor.PID
 	names      []string // of the interceptors
+	steps      []deadletter.Step
 	chain      []interceptor.Interceptor
 	logged     time.Time
 	loggedFull time.Time
 
-	into    *rejected
-	current int // the interceptor that is running
+	into     *rejected
+	current  int    // the interceptor that is running
+	rejected int    // how many events of its batch it could not process
+	code     string // of the last one
+
+	skipped []bool // the interceptors that a redriven batch has passed already; nil for any other
 }
 
 func newDeadLetters(spec *Spec, self *actor.PID) *deadLetters {
-	return &deadLetters{spec: spec, self: self, names: spec.Settings.List("interceptors")}
+	return &deadLetters{spec: spec, self: self, names: spec.Settings.List("interceptors"), steps: interceptor.Steps(spec.Settings)}
 }
 
 // collect says where Add puts what interceptor i rejects.
-func (d *deadLetters) collect(into *rejected, i int) { d.into, d.current = into, i }
+func (d *deadLetters) collect(into *rejected, i int) {
+	d.into, d.current = into, i
+	d.rejected = 0
+}
+
+func (d *deadLetters) skips(i int) bool { return d.skipped != nil && d.skipped[i] }
+
+// CountRejected counts an event that the running interceptor could not process.
+func (d *deadLetters) CountRejected(code string) {
+	d.rejected++
+	d.code = code
+}
 
 // Add implements interceptor.DeadLetters.
 func (d *deadLetters) Add(batch *record.Slab, i int, code, reason string) {
+	d.CountRejected(code)
 	from := deadletter.Origin{Source: d.spec.Name, Interceptor: d.names[d.current]}
 	d.into.letters = append(d.into.letters, deadletter.NewLetter(from, batch, i, code, reason))
 }
@@ -64,10 +81,8 @@ func (d *deadLetters) write(r *rejected) error {
 	}
 	for i := range r.letters {
 		l := &r.letters[i]
-		l.Passed = d.names
-		if !passedAll(l) {
-			l.Passed = d.names[:d.groupStart(max(0, slices.Index(d.names, l.Interceptor)))]
-		}
+		l.Chain = d.steps
+		l.Passed = d.passedBy(l)
 	}
 	for ; r.redacted < len(r.letters); r.redacted++ {
 		d.redact(&r.letters[r.redacted])
@@ -106,14 +121,34 @@ func (d *deadLetters) countDiscarded(letters []deadletter.Letter) {
 	d.logFull("the dead-letter queue is full; rejected events are discarded")
 }
 
-// passedAll reports whether l was set aside between the interceptors and the channels.
-func passedAll(l *deadletter.Letter) bool {
-	return l.Code == deadletter.CodeStopped && l.Interceptor == ""
+// passedBy names the interceptors that a new letter has passed.
+func (d *deadLetters) passedBy(l *deadletter.Letter) []string {
+	if l.Code == deadletter.CodeStopped && l.Interceptor == "" { // between the interceptors and the channels
+		return d.names
+	}
+	rejecter := d.groupStart(max(0, slices.Index(d.names, l.Interceptor)))
+	names := []string{}
+	for i, name := range d.names {
+		if i < rejecter || d.skips(i) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
-// redact applies the redact interceptors that l has not passed.
+// redact keeps off the disk what the redact interceptors that l has not passed can find. A line
+// that is yet to be parsed stays whole: masked, it would not match, lose fields or be hashed twice.
 func (d *deadLetters) redact(l *deadletter.Letter) {
-	for _, in := range d.chain[len(l.Passed):] {
+	if _, unparsed := interceptor.UnparsedLine(l); unparsed {
+		return
+	}
+	for i, in := range d.chain {
+		if slices.Contains(l.Passed, d.names[i]) {
+			continue
+		}
+		if d.steps[i].Kind == "parse" {
+			return
+		}
 		if r, ok := in.(interface{ RedactLetter(*deadletter.Letter) }); ok {
 			r.RedactLetter(l)
 		}
@@ -135,17 +170,18 @@ func (d *deadLetters) groupStart(i int) int {
 	return i
 }
 
-// resumeAt is the first interceptor that a redriven letter goes through. It skips those at the
-// start of the chain that the event has passed, and so never one that was added since.
-func (d *deadLetters) resumeAt(l *deadletter.Letter) int {
-	if l.Passed == nil {
-		return d.groupStart(max(0, slices.Index(d.names, l.Interceptor)))
+// skip sets the interceptors that the next batch leaves out. Consecutive Java interceptors run
+// as one, so they are left out only together.
+func (d *deadLetters) skip(passed []bool) {
+	d.skipped = passed
+	for i := range passed {
+		if !passed[i] {
+			passed[d.groupStart(i)] = false
+		}
 	}
-	i := 0
-	for i < len(d.names) && slices.Contains(l.Passed, d.names[i]) {
-		i++
+	for i := range passed {
+		passed[i] = passed[d.groupStart(i)]
 	}
-	return d.groupStart(i)
 }
 
 // deadCounts counts a source's dead letters over all its runs.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"golang.org/x/time/rate"
 
 	"github.com/sluicehq/sluice/actors/internal/finish"
 	"github.com/sluicehq/sluice/actors/source/interceptor"
@@ -32,6 +33,9 @@ type emitter struct {
 	stopped context.CancelCauseFunc // ends the run
 	putters chan *putter            // free ones
 	settled func(seq uint64)        // is settle, bound once
+
+	redrives     bool // it belongs to a Redriver
+	rejectionLog rate.Sometimes
 
 	pipeline *pipeline // nil without Java interceptors; otherwise only its goroutine emits
 

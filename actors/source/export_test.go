@@ -1,6 +1,10 @@
 package source
 
-import "github.com/sluicehq/sluice/topologies"
+import (
+	"time"
+
+	"github.com/sluicehq/sluice/topologies"
+)
 
 // WithCrashes is what the actor prepares for api.Recover.
 var WithCrashes = withCrashes
@@ -34,3 +38,14 @@ func (f *Flights) Abort(seq uint64) { f.f.abort(seq) }
 
 // Out is how many batches are out and how many bytes they have.
 func (f *Flights) Out() (batches, bytes int) { return f.f.out.Len(), f.f.bytes }
+
+// RejectionWindow shows tests the history of an interceptor.
+type RejectionWindow struct{ w rejectionWindow }
+
+// Step counts a batch.
+func (w *RejectionWindow) Step(now time.Time, events, rejected int64) {
+	w.w.step(now, outcome{events, rejected}, "")
+}
+
+// Report judges the history.
+func (w *RejectionWindow) Report(now time.Time) Rejections { return w.w.report(now) }

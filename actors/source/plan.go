@@ -89,6 +89,10 @@ func (e *emitter) intercept(p *plan, batch *record.Slab, end int) (err error) {
 	}
 	for p.intercepted < end {
 		i, before := p.intercepted, batch.Len()
+		if e.letters.skips(i) {
+			p.intercepted++
+			continue
+		}
 		if java, ok := e.chain[i].(*interceptor.Java); ok {
 			result, err := java.InterceptAll(batch, p.java)
 			if err != nil {
@@ -97,11 +101,13 @@ func (e *emitter) intercept(p *plan, batch *record.Slab, end int) (err error) {
 			e.passedJava(p, result, before-batch.Len())
 			continue
 		}
+		events := before
 		before += len(p.dead.letters)
 		e.letters.collect(&p.dead, i)
 		if err := e.chain[i].Intercept(batch); err != nil {
 			return fmt.Errorf("%s: %w", e.rules[i], err)
 		}
+		e.countRejections(i, events, e.letters.rejected, e.letters.code)
 		if n := before - batch.Len() - len(p.dead.letters); n > 0 {
 			p.drop(e.rules[i], n)
 		}
@@ -138,11 +144,13 @@ func (e *emitter) fill(p *plan, batch *record.Slab) (err error) {
 
 // passedJava moves p past consecutive Java interceptors. Where one adds events, only the net loss counts as dropped.
 func (e *emitter) passedJava(p *plan, result interceptor.JavaResult, loss int) {
+	events := p.records - p.dropped - len(p.dead.letters)
 	for _, r := range result.Rejected {
 		p.dead.letters = append(p.dead.letters, deadletter.Decode(r.Line))
 	}
 	loss -= len(result.Rejected)
 	for _, n := range result.Dropped {
+		e.countRejections(p.intercepted, max(events, 0), result.RejectedBy(e.letters.names[p.intercepted]), interceptor.CodeException)
 		if n = min(n, loss); n > 0 {
 			p.drop(e.rules[p.intercepted], n)
 			loss -= n

@@ -7,13 +7,15 @@ import (
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/persistence/deadletter"
-	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // Redriver sends a source's dead letters through its interceptors and selector into its channels.
 // It has instances of its own, so it also works while the source is waiting or has finished.
 // It belongs to one goroutine.
 type Redriver struct {
+	// Unredacted lets letters pass that would be refused with ErrMasking.
+	Unredacted bool
+
 	emitter *emitter
 	alive   context.Context // until the source is stopped or replaced
 	stops   []func()
@@ -22,7 +24,7 @@ type Redriver struct {
 // Redriver starts the source's interceptors once more. The result must be closed.
 func (r Ref) Redriver(ctx context.Context) (*Redriver, error) {
 	s := r.spec
-	e := &emitter{Spec: s, self: r.pid, letters: newDeadLetters(s, r.pid), putters: make(chan *putter, puttersMax)}
+	e := &emitter{Spec: s, self: r.pid, letters: newDeadLetters(s, r.pid), putters: make(chan *putter, puttersMax), redrives: true}
 	for _, name := range e.letters.names {
 		e.rules = append(e.rules, "interceptor "+name)
 	}
@@ -65,15 +67,26 @@ func (d *Redriver) Close() {
 }
 
 // Send returns nil when each of letters is safe in its channels as channel.PutAndSettle has it,
-// is a dead letter again, or was dropped by a rule. They must have passed the same interceptors.
+// is a dead letter again, or was dropped by a rule. They must go the SameWay.
 func (d *Redriver) Send(letters []deadletter.Letter) error {
 	if d.alive.Err() != nil {
 		return context.Cause(d.alive)
 	}
-	e, batch := d.emitter, deadletter.Batch(letters)
+	e := d.emitter
+	way, err := resume(e.letters.steps, &letters[0], d.Unredacted)
+	if err != nil {
+		return err
+	}
+	if way.reparse {
+		letters = slices.Clone(letters)
+		for i := range letters {
+			interceptor.RestoreLine(&letters[i])
+		}
+	}
+	e.letters.skip(way.skipped)
+	batch := deadletter.Batch(letters)
 	p := newPlan(batch)
 	defer p.free()
-	p.intercepted = e.letters.resumeAt(&letters[0])
 	p.java = interceptor.JavaMode{Reject: true, Source: e.Name}
 	e.ledger.begin(p.records)
 	if err := e.shape(p, batch); err != nil {
@@ -110,13 +123,4 @@ func (d *Redriver) put(piece []share) error {
 		e.ledger.lose(copies, len(piece))
 	}
 	return err
-}
-
-// Redacts reports whether the source has a redact interceptor.
-func (r Ref) Redacts() bool {
-	s := r.spec.Settings
-	return slices.ContainsFunc(s.List("interceptors"), func(name string) bool {
-		kind, ok := s.Kind().Set().Lookup(kinds.Interceptor, s.String("interceptors."+name+".type"))
-		return ok && kind.Name == "redact"
-	})
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"golang.org/x/time/rate"
 
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/internal/jvm"
@@ -52,20 +53,21 @@ type Spec struct {
 	Paused atomic.Bool
 
 	// ---
-	ledger    ledger
-	flights   flights
-	activity  activity
-	earlier   []*flights // see Follow
-	dropped   sync.Map   // rule → *atomic.Int64
-	dead      deadCounts
-	java      jvm.Counters
-	runs      runloop.History
-	opened    chan struct{} // closed when the first run listens, or needs not, or has ended
-	opening   sync.Once
-	halted    atomic.Bool                // it was asked to halt
-	watched   atomic.Pointer[watched]    // the running source, if it reports its own trouble
-	lastLoser atomic.Pointer[lineLoser]  // outlasts its run
-	lister    atomic.Pointer[fileLister] // likewise, if it lists its files
+	ledger     ledger
+	flights    flights
+	activity   activity
+	earlier    []*flights // see Follow
+	dropped    sync.Map   // rule → *atomic.Int64
+	dead       deadCounts
+	rejections rejections
+	java       jvm.Counters
+	runs       runloop.History
+	opened     chan struct{} // closed when the first run listens, or needs not, or has ended
+	opening    sync.Once
+	halted     atomic.Bool                // it was asked to halt
+	watched    atomic.Pointer[watched]    // the running source, if it reports its own trouble
+	lastLoser  atomic.Pointer[lineLoser]  // outlasts its run
+	lister     atomic.Pointer[fileLister] // likewise, if it lists its files
 
 	remoteWait remoteWait
 
@@ -219,7 +221,7 @@ func (s *Spec) once(ctx context.Context, end context.CancelCauseFunc, self *acto
 	e := &emitter{
 		Spec: s, self: self, stored: have, keys: map[string][][]byte{},
 		window: make(chan struct{}, windowMax), stopped: end, chain: chain, letters: letters, selector: selector,
-		putters: make(chan *putter, puttersMax),
+		putters: make(chan *putter, puttersMax), rejectionLog: rate.Sometimes{Interval: deadLetterLogInterval},
 	}
 	e.settled = e.settle
 	for _, name := range s.Settings.List("interceptors") {

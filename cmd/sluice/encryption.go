@@ -129,6 +129,7 @@ be read afterwards.`,
 }
 
 func newEncryptionDeadLetters() *cobra.Command {
+	var unredacted bool
 	cmd := &cobra.Command{
 		Use:   "dead-letters DIR [FILE...]",
 		Short: "Print the decrypted dead letters of a data directory",
@@ -139,9 +140,10 @@ skipped, and the exit code is then 74.`,
   sluice encryption dead-letters data data/dead-letters/a1/k1.jsonl --encryption-key-file keys`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return datadir.PrintDeadLetters(cmd, storeplace.Follow(args[0]), args[1:])
+			return datadir.PrintDeadLetters(cmd, storeplace.Follow(args[0]), args[1:], unredacted)
 		},
 	}
+	cmd.Flags().BoolVar(&unredacted, "unredacted", false, "also print events that have not passed their source's masking")
 	cli.WithOutput(cmd, "json") // dead letters are JSON lines
 	datadir.WithKeyFile(cmd)
 	return cmd

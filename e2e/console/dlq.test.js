@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import { checkAccessibility, eventually, scenario } from './harness.js';
+import { checkAccessibility, eventually, keepPicture, scenario } from './harness.js';
 
 const intake = (dir) => `version: 1
 agents:
@@ -56,4 +56,28 @@ scenario('a dead letter on another node is repaired, redriven and delivered', as
     return ledger.unaccounted === 0 && ledger.delivered === 2;
   });
   await cluster.sluice('undeploy', 'intake');
+});
+
+scenario('lines that do not parse are a warning, and their letters are withheld until asked for', async ({ cluster, open }) => {
+  const dir = path.join(cluster.dir, 'unparsed');
+  for (const name of ['in', 'out']) fs.mkdirSync(path.join(dir, name), { recursive: true });
+  const interceptors = 'interceptors: {fields: {type: parse, format: nginx, onInvalid: deadletter}, mask: {type: redact, fields: [token]}}';
+  const topology = intake(dir).replace('intake:', 'unparsed:').replace('interceptors: check, interceptors.check.type: json', interceptors);
+  await cluster.sluice('deploy', cluster.file('unparsed.yaml', topology));
+  fs.writeFileSync(path.join(dir, 'app.log'), 'token=hunter1\ntoken=hunter2\ntoken=hunter3\n');
+  fs.renameSync(path.join(dir, 'app.log'), path.join(dir, 'in', 'app.log'));
+
+  const overview = await open('#/');
+  await overview.getByText('interceptor fields cannot parse 100 %').first().waitFor();
+  await keepPicture(overview, 'unparsed');
+
+  const page = await open('#/dead-letters/n2/unparsed/files.source');
+  await page.getByRole('link', { name: /^Letter / }).first().click();
+  await page.getByRole('button', { name: 'Show the event' }).waitFor();
+  assert.equal(await page.getByText('hunter').count(), 0);
+  await keepPicture(page, 'withheld');
+  await page.getByRole('button', { name: 'Show the event' }).click();
+  await page.getByText('token=hunter1').waitFor();
+  await cluster.sluice('dlq', 'purge', 'unparsed/files.source', '--yes');
+  await cluster.sluice('undeploy', 'unparsed');
 });

@@ -17,13 +17,13 @@ const parsedSource = `
         type: taildir
         filegroups: {requests: "%s/${host:name}/requests[.]log"}
         headers: {requests: {topic: parsed}}
-        interceptors: {fields: {type: parse, format: logfmt}}
+        interceptors: {fields: {type: parse, format: logfmt}, mask: {type: redact, fields: [token]}}
         channels: [disk]`
 
 // linesPerColumn is after how many lines the parsed log has a new key.
 const linesPerColumn = 20
 
-// parsed is a host's text log, which is parsed there and lands through a topic in a table without a schema.
+// parsed is a host's text log, which is parsed and masked there, and lands through a topic in a table without a schema.
 type parsed struct {
 	site    *site
 	lake    *lake
@@ -42,7 +42,7 @@ func (p *parsed) log(path string) error {
 		return err
 	}
 	number := p.written.Load()
-	_, err = fmt.Fprintf(file, "number=%d msg=\"request %[1]d\" step%d=%[1]d\n", number, number/linesPerColumn)
+	_, err = fmt.Fprintf(file, "number=%d msg=\"request %[1]d\" step%d=%[1]d token=secret-%[1]d\n", number, number/linesPerColumn)
 	p.written.Add(1)
 	return errors.Join(err, file.Close())
 }
@@ -58,7 +58,7 @@ func (p *parsed) verify() error {
 		var numbers []int64
 		for row, value := range columns["number"].Strings() {
 			number := int64(binary.LittleEndian.Uint64([]byte(value)))
-			want := map[string]string{"number": value, "msg": fmt.Sprint("request ", number), fmt.Sprint("step", number/linesPerColumn): value}
+			want := map[string]string{"number": value, "token": "***", "msg": fmt.Sprint("request ", number), fmt.Sprint("step", number/linesPerColumn): value}
 			if got := valuesOf(columns, row); !maps.Equal(got, want) {
 				return fmt.Errorf("%s: row %d is %q, want %q", path, number, got, want)
 			}

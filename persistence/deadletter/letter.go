@@ -49,6 +49,8 @@ type Letter struct {
 	BinaryHeaders map[string][]byte `json:"binaryHeaders,omitempty"`
 	// Passed are the interceptors that have already changed the event; nil if unknown.
 	Passed []string `json:"passed,omitzero"`
+	// Chain is all interceptors of the source at that time; nil if unknown.
+	Chain []Step `json:"chain,omitzero"`
 	// Record is "POLL:PARTITIONID/OFFSET" for an event of a topic channel: see FORMAT.md.
 	Record string `json:"record,omitempty"`
 	// Redrives counts how often the event was redriven and came back.

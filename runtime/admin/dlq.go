@@ -95,29 +95,39 @@ func dlqCount(query url.Values, name string) (int, error) {
 	return n, nil
 }
 
+// auditReading records which letters a request reads, and whether it asks for unmasked events.
+func auditReading(w http.ResponseWriter, query url.Values, letters DeadLetterSelection) (unredacted bool) {
+	unredacted = query.Get("unredacted") == "true"
+	auditAs(w, struct {
+		DeadLetterSelection
+		Unredacted bool `json:"unredacted,omitempty"`
+	}{letters, unredacted})
+	return unredacted
+}
+
 func (s *Server) dlqLetters(w http.ResponseWriter, r *http.Request) {
 	s.withDeadLetters(w, func(d *dlq.Service) (any, error) {
 		query := r.URL.Query()
 		selection := DeadLetterSelection{Queue: query.Get("queue"), Code: query.Get("code"), Where: query.Get("where")}
-		auditAs(w, DeadLetterSelection{Queue: selection.Queue})
+		unredacted := auditReading(w, query, DeadLetterSelection{Queue: selection.Queue})
 		limit, badLimit := dlqCount(query, "limit")
 		maxBody, badMax := dlqCount(query, "maxBody")
 		if err := errors.Join(badLimit, badMax); err != nil {
 			return nil, err
 		}
-		return d.Letters(r.Context(), DeadLetterQuery{DeadLetterSelection: selection, Cursor: query.Get("cursor"), Limit: limit, MaxBody: maxBody})
+		return d.Letters(r.Context(), DeadLetterQuery{DeadLetterSelection: selection, Cursor: query.Get("cursor"), Limit: limit, MaxBody: maxBody, Unredacted: unredacted})
 	})
 }
 
 func (s *Server) dlqLetter(w http.ResponseWriter, r *http.Request) {
 	s.withDeadLetters(w, func(d *dlq.Service) (any, error) {
 		query := r.URL.Query()
-		auditAs(w, DeadLetterSelection{Queue: query.Get("queue"), IDs: []string{query.Get("id")}})
+		unredacted := auditReading(w, query, DeadLetterSelection{Queue: query.Get("queue"), IDs: []string{query.Get("id")}})
 		maxBody, err := dlqCount(query, "maxBody")
 		if err != nil {
 			return nil, err
 		}
-		return d.Letter(r.Context(), query.Get("queue"), query.Get("id"), maxBody)
+		return d.Letter(r.Context(), query.Get("queue"), query.Get("id"), maxBody, unredacted)
 	})
 }
 

@@ -15,13 +15,18 @@ func (c *Client) DeadLetterQueues(ctx context.Context, node string) (DeadLetterQ
 func (c *Client) DeadLetters(ctx context.Context, node string, q DeadLetterQuery) (DeadLetterPage, error) {
 	return get[DeadLetterPage](ctx, c, dlqURL("/letters", node, url.Values{
 		"queue": {q.Queue}, "code": {q.Code}, "where": {q.Where}, "cursor": {q.Cursor},
-		"limit": {strconv.Itoa(q.Limit)}, "maxBody": {strconv.Itoa(q.MaxBody)},
+		"limit": {strconv.Itoa(q.Limit)}, "maxBody": {strconv.Itoa(q.MaxBody)}, "unredacted": {strconv.FormatBool(q.Unredacted)},
 	}))
 }
 
 // DeadLetter returns one letter, whole.
 func (c *Client) DeadLetter(ctx context.Context, node, queue, id string) (DeadLetter, error) {
 	return get[DeadLetter](ctx, c, dlqURL("/letter", node, url.Values{"queue": {queue}, "id": {id}}))
+}
+
+// UnredactedDeadLetter is DeadLetter, with the event even if that has not passed its source's masking.
+func (c *Client) UnredactedDeadLetter(ctx context.Context, node, queue, id string) (DeadLetter, error) {
+	return get[DeadLetter](ctx, c, dlqURL("/letter", node, url.Values{"queue": {queue}, "id": {id}, "unredacted": {"true"}}))
 }
 
 // EditDeadLetter changes a letter and returns it.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/runtime/admin/internal/clusterstate"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
 )
@@ -14,7 +15,7 @@ import (
 var (
 	fleetHosts    = desc("sluice_fleet_hosts", "Edge hosts of the whole cluster, by state: connected, disconnected, silent, stopped, left.", "state")
 	fleetFailing  = desc("sluice_fleet_failing_hosts", "Connected edge hosts on which something fails.")
-	fleetProblems = desc("sluice_fleet_problem_hosts", "Connected edge hosts with a problem, by cause: store_not_writable, dead_letter_queue_full, restarted, reload_rejected, audit_log_failing.", "cause")
+	fleetProblems = desc("sluice_fleet_problem_hosts", "Connected edge hosts with a problem, by cause: store_not_writable, dead_letter_queue_full, restarted, reload_rejected, audit_log_failing, events_rejected.", "cause")
 	fleetRefused  = desc("sluice_fleet_refused_hosts", "Edge hosts that were refused within the last minute.")
 
 	fleetHeld        = desc("sluice_fleet_held_events", "Events in the channels of all edge hosts, as last reported.")
@@ -98,5 +99,8 @@ func addHostStats(r *fleet.Report, s Status, node clusterstate.NodeState) {
 	}
 	if s.Audit != nil && s.Audit.Failure != "" {
 		r.Causes = append(r.Causes, fleet.CauseAuditLog)
+	}
+	if slices.ContainsFunc(s.Agents, func(a agent.Status) bool { return slices.ContainsFunc(a.Sources, agent.SourceStatus.IsRejecting) }) {
+		r.Causes = append(r.Causes, fleet.CauseEventsRejected)
 	}
 }

@@ -2,7 +2,7 @@ package admin
 
 const (
 	dlqSelectErrors = "400 the selection is invalid, or another job or edit has the queue; 404 no such queue"
-	dlqMaxBody      = "`maxBody`: cut each body to so many bytes"
+	dlqMaxBody      = "`maxBody`: cut each body to so many bytes; `unredacted`: `true` also shows the events that are [withheld](../pipelines/dead-letters.md#letters-that-are-not-masked)"
 )
 
 var _ = describe(map[string]routeDoc{

@@ -174,8 +174,11 @@ func TestDLQASourcesLettersResumeAtTheirInterceptorAndAreRedacted(t *testing.T) 
 	}
 	expect(t, n.events, `{"to":"***"}`)
 	back := n.letters(queue, 2)[0]
-	if string(back.Body) != "[still broken]" || back.Redrives != 1 {
+	if !back.Withheld || back.Body != nil || back.Redrives != 1 {
 		t.Errorf("came back as %+v", back)
+	}
+	if l, err := n.api.UnredactedDeadLetter(ctx, "", queue, back.ID); err != nil || string(l.Body) != "[still broken]" {
+		t.Errorf("asked for, it is %+v: %v", l, err)
 	}
 
 	client := newKafkaClient(t, kgo.SeedBrokers(n.d.Node().KafkaAddr()), kgo.ConsumeTopics("rejected"))
@@ -197,6 +200,55 @@ func TestDLQASourcesLettersResumeAtTheirInterceptorAndAreRedacted(t *testing.T) 
 	if r := client.PollRecords(ctx, 1).Records()[0]; string(r.Value) != "[still broken]" || string(r.Headers[0].Value) != back.ID+"/2" {
 		t.Errorf("the topic has %+v", r)
 	}
+}
+
+func TestDLQALetterIsWithheldUntilItHasPassedItsMasking(t *testing.T) {
+	tier.Medium(t)
+	n, ctx := dlqStart(t, options(t), `a.channels.c.type = memory
+a.sources.r.interceptors = copy check hide
+a.sources.r.interceptors.copy.type = expr
+a.sources.r.interceptors.copy.headers.line = body
+a.sources.r.interceptors.check.type = expr
+a.sources.r.interceptors.check.filter = body contains "bad" or int(body) > 0
+a.sources.r.interceptors.hide.type = search_replace
+a.sources.r.interceptors.hide.searchPattern = secret
+a.sources.r.interceptors.hide.replaceString = X
+`, "a secret", "bad secret"), t.Context()
+	const queue = "a/r.source"
+	if l := n.letters("a/k", 1)[0]; l.Withheld || string(l.Body) != "bad X" {
+		t.Errorf("the sink's letter is %+v", l)
+	}
+	listed := n.letters(queue, 1)[0]
+	shown, showErr := n.api.DeadLetter(ctx, "", queue, listed.ID)
+	edited, editErr := n.api.EditDeadLetter(ctx, "", admin.DeadLetterEdit{Queue: queue, ID: listed.ID, SetHeaders: map[string]string{"a": "b"}})
+	query := admin.DeadLetterQuery{DeadLetterSelection: admin.DeadLetterSelection{Queue: queue, Where: "int(body) > 0"}}
+	filtered, filterErr := n.api.DeadLetters(ctx, "", query)
+	if err := errors.Join(showErr, editErr, filterErr); err != nil || filtered.FilterErrors != 1 || strings.Contains(filtered.FilterError, "secret") {
+		t.Fatalf("a filter that fails gives %+v: %v", filtered, err)
+	}
+	for _, l := range []admin.DeadLetter{listed, shown, edited} {
+		if !l.Withheld || l.Body != nil || l.Headers != nil || strings.Contains(l.Reason, "secret") || l.BodyBytes != len("a secret") {
+			t.Errorf("got %+v", l)
+		}
+	}
+	query.Where, query.Unredacted = "", true
+	page, err := n.api.DeadLetters(ctx, "", query)
+	if err != nil || len(page.Letters) != 1 || string(page.Letters[0].Body) != "a secret" || !strings.Contains(page.Letters[0].Reason, "secret") {
+		t.Errorf("asked for, they are %+v: %v", page, err)
+	}
+}
+
+func TestLinesThatDoNotParseAreAWarning(t *testing.T) {
+	tier.Medium(t)
+	n := dlqStart(t, options(t), `a.channels.c.type = memory
+a.sources.r.interceptors = fields
+a.sources.r.interceptors.fields.type = parse
+a.sources.r.interceptors.fields.format = nginx
+`, "one", "two", "three")
+	until(t, "health names the interceptor", func() bool {
+		s := n.d.Status()
+		return s.Ready() && strings.Contains(fmt.Sprint(s.Reasons()), "interceptor fields cannot parse 100 %")
+	})
 }
 
 func TestDLQALetterStaysWhileItsEventIsOnlyInMemory(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/runtime/internal/verdict"
 	"github.com/sluicehq/sluice/topologies"
@@ -162,6 +163,48 @@ func TestABudgetIsANumberOrAPercentage(t *testing.T) {
 		}
 		if got != want {
 			t.Errorf("%q of 10 is %s, want %s", text, got, want)
+		}
+	}
+}
+
+func TestAChangeFailsIfItsSourceBeginsToRejectEvents(t *testing.T) {
+	rejecting := func(rejected, events int64) verdict.Snapshot {
+		s := flowing()
+		if rejected > 0 {
+			s.Agents[0].Sources[0].Rejections = []source.Rejections{{
+				Interceptor: "fields", Code: "parse_failed", Events: events, Rejected: rejected,
+				RecentEvents: events, RecentRejected: rejected, Failing: rejected >= 3 && 4*rejected >= events,
+			}}
+		}
+		return s
+	}
+	oddLetter := rejecting(1, 500)
+	oddLetter.Agents[0].Sources[0].Ledger.DeadLettered = 1
+	oddLetter.Agents[0].Ledger.DeadLettered = 1
+	nothingYet := flowing()
+	nothingYet.Agents[0].Sources[0].Ledger = agent.Ledger{}
+	fine, newPattern := flowing(), changing("restart", "keep", "interceptors.fields.pattern")
+	for name, c := range map[string]struct {
+		before, now verdict.Snapshot
+		plan        topologies.Plan
+		elapsed     time.Duration
+		want        string
+	}{
+		"no line parses":           {fine, rejecting(50, 50), newPattern, time.Second, "failing: interceptor fields cannot parse 100 %"},
+		"a third does not":         {fine, rejecting(30, 90), newPattern, time.Second, "failing"},
+		"nor do a few lines":       {fine, rejecting(3, 3), newPattern, time.Minute, "failing"},
+		"the first line is bad":    {fine, rejecting(1, 1), newPattern, time.Second, "pending"},
+		"it stays the only one":    {fine, rejecting(1, 1), newPattern, time.Minute, "works"},
+		"no line has come yet":     {fine, nothingYet, newPattern, time.Second, "pending"},
+		"an odd line is a letter":  {fine, oddLetter, newPattern, time.Minute, "works"},
+		"as many as before":        {rejecting(30, 100), rejecting(40, 100), newPattern, time.Minute, "works"},
+		"the usual ones are first": {rejecting(30, 100), rejecting(4, 4), newPattern, time.Minute, "works"},
+		"many more than before":    {rejecting(30, 100), rejecting(100, 100), newPattern, time.Minute, "failing"},
+		"the source is unchanged":  {fine, rejecting(50, 50), changing("keep", "restart", ""), time.Minute, "works"},
+		"a new source parses none": {verdict.Snapshot{}, rejecting(50, 50), changing("start", "start", ""), time.Second, "failing"},
+	} {
+		if got := summary(verdict.Check(c.before, c.now, c.plan, c.elapsed)); !strings.HasPrefix(got, c.want) {
+			t.Errorf("%s: %s, want %s", name, got, c.want)
 		}
 	}
 }

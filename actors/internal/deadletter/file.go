@@ -18,6 +18,8 @@ type (
 	Letter = deadletter.Letter
 	// Origin is deadletter.Origin.
 	Origin = deadletter.Origin
+	// Step is deadletter.Step.
+	Step = deadletter.Step
 	// Queue is deadletter.Queue.
 	Queue = deadletter.Queue
 )

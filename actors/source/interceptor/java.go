@@ -1,8 +1,12 @@
 package interceptor
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/internal/deadletter"
@@ -18,6 +22,8 @@ type Java struct {
 	settings topologies.Settings
 	config   jvm.Config
 	singly   bool // Flume's form of the source puts one event at a time
+	// unmasked says that a masking interceptor follows, so exceptions may quote secrets.
+	unmasked bool
 
 	plugin *jvm.Plugin // nil unless it is the first
 	group  []*Java     // the interceptors that it runs
@@ -28,7 +34,12 @@ func newJava(source topologies.Settings, name string, s topologies.Settings, env
 	if err != nil {
 		return nil, err
 	}
-	return &Java{name: name, settings: s, config: config, singly: putsSingly(source)}, nil
+	return &Java{name: name, settings: s, config: config, singly: putsSingly(source), unmasked: masksAfter(source, name)}, nil
+}
+
+func masksAfter(source topologies.Settings, name string) bool {
+	after := Steps(source)[slices.Index(source.List("interceptors"), name)+1:]
+	return slices.ContainsFunc(after, func(step deadletter.Step) bool { return step.Masks })
 }
 
 // putsSingly reports whether Flume calls intercept(Event) for this source, and not intercept(List).
@@ -126,6 +137,16 @@ type JavaResult struct {
 	Rejected []Rejected
 }
 
+// RejectedBy counts the events on which the named interceptor threw.
+func (r JavaResult) RejectedBy(name string) (events int) {
+	for _, rejected := range r.Rejected {
+		if rejected.By == name {
+			events++
+		}
+	}
+	return events
+}
+
 // Rejected is an event on which a Java interceptor threw.
 type Rejected struct {
 	Line []byte // its dead letter
@@ -181,7 +202,7 @@ func (j *Java) result(batch *record.Slab, mode JavaMode, call func(reply func(*j
 		for n := range d.Int() {
 			event, by, thrown := d.Int(), j.group[d.Int()].name, d.Thrown()
 			if n == 0 { // it has the stack, which stays the actor's last failure
-				j.plugin.Report(thrown)
+				j.plugin.Report(j.showable(thrown))
 			}
 			from := deadletter.Origin{Source: mode.Source, Interceptor: by}
 			letter := deadletter.NewLetter(from, batch, event, CodeException, thrown.Summary)
@@ -189,6 +210,26 @@ func (j *Java) result(batch *record.Slab, mode JavaMode, call func(reply func(*j
 		}
 		d.ReplaceEvents(batch)
 	})
+	err = j.showable(err)
 	j.plugin.Report(err)
 	return r, err
+}
+
+var (
+	exceptionClass = regexp.MustCompile(`\b(?:[a-z]\w*\.)+[A-Z][\w$]*`)
+	stackFrame     = regexp.MustCompile(`(?m)^\tat [\w$./<>@-]+\([\w$.: ]*\)$`)
+)
+
+// showable returns err as logs and health may show it. Of an exception on an unmasked event,
+// that is its class and its stack frames, without any message.
+func (j *Java) showable(err error) error {
+	thrown, ok := errors.AsType[*jvm.Error](err)
+	if !ok || thrown.Fatal || !j.unmasked {
+		return err
+	}
+	class := cmp.Or(exceptionClass.FindString(thrown.Summary), "an exception")
+	return &jvm.Error{
+		Summary: fmt.Sprintf("interceptor %s: %s; its message is withheld, since the event is not masked yet", j.name, class),
+		Stack:   strings.Join(append([]string{class}, stackFrame.FindAllString(thrown.Stack, -1)...), "\n"),
+	}
 }

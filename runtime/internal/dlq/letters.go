@@ -41,10 +41,16 @@ type DeadLetter struct {
 	BodyBytes     int               `json:"bodyBytes"`
 	Schema        *schema.Decoding  `json:"schema,omitempty"`
 	Decoded       string            `json:"decoded,omitempty"` // the body as JSON, cut like Body
+	// Withheld says that the event is left out, since it has not passed its source's masking.
+	Withheld bool `json:"withheld,omitempty"`
 }
 
 // show cuts the body to maxBody bytes, unless that is 0.
-func (s *Service) show(ctx context.Context, l *deadletter.Letter, maxBody int) DeadLetter {
+func (s *Service) show(ctx context.Context, l *deadletter.Letter, maxBody int, d *disclosure) DeadLetter {
+	bodyBytes, withheld := len(l.Body), d.withholds(l)
+	if withheld {
+		l = new(l.Withheld())
+	}
 	body, reason := l.Body, topologies.Redact(l.Reason)
 	if maxBody > 0 && len(body) > maxBody {
 		end := maxBody
@@ -64,8 +70,8 @@ func (s *Service) show(ctx context.Context, l *deadletter.Letter, maxBody int) D
 	}
 	return DeadLetter{
 		ID: l.ID, Time: l.Time, Sink: l.Sink, Source: l.Source, Interceptor: l.Interceptor, Code: l.Code, Reason: reason,
-		Redrives: l.Redrives, Edited: l.Edited, Headers: l.Headers, BinaryHeaders: l.BinaryHeaders, Body: body, BodyBytes: len(l.Body),
-		Schema: decoding, Decoded: string(decoded),
+		Redrives: l.Redrives, Edited: l.Edited, Headers: l.Headers, BinaryHeaders: l.BinaryHeaders, Body: body, BodyBytes: bodyBytes,
+		Schema: decoding, Decoded: string(decoded), Withheld: withheld,
 	}
 }
 
@@ -83,6 +89,8 @@ type DeadLetterQuery struct {
 	Cursor  string // "": from the oldest letter
 	Limit   int
 	MaxBody int
+	// Unredacted also shows the events that have not passed their source's masking.
+	Unredacted bool
 }
 
 // DeadLetterPage is letters in the order in which they were written.
@@ -121,11 +129,12 @@ func (s *Service) Letters(ctx context.Context, q DeadLetterQuery) (DeadLetterPag
 			return page, invalid("the cursor is not the next of an earlier page")
 		}
 	}
-	snapshot, err := s.snapshot(q.Queue)
+	snapshot, d, err := s.snapshot(q.Queue, q.Unredacted)
 	if err != nil {
 		return page, err
 	}
 	defer snapshot.Close()
+	defer s.logShown(q.Queue, d)
 	seeking := q.Cursor != "" && at.generation != snapshot.Generation
 	if seeking {
 		at.offset = 0
@@ -146,7 +155,7 @@ func (s *Service) Letters(ctx context.Context, q DeadLetterQuery) (DeadLetterPag
 		}
 		var ok bool
 		if last, ok, failure = m.match(e); ok {
-			page.Letters = append(page.Letters, s.show(ctx, &last, q.MaxBody))
+			page.Letters = append(page.Letters, s.show(ctx, &last, q.MaxBody, d))
 			bytes += page.Letters[len(page.Letters)-1].size()
 		}
 		if !last.Time.IsZero() {
@@ -156,26 +165,34 @@ func (s *Service) Letters(ctx context.Context, q DeadLetterQuery) (DeadLetterPag
 		return failure == nil
 	})
 	page.FilterErrors, page.FilterError = m.misfits, m.misfit
+	if m.misfits > 0 && d.withholds(&m.misfitLetter) {
+		page.FilterError = "the reason is withheld, since it may quote an event that is not masked"
+	}
 	return page, errors.Join(failure, err)
 }
 
-func (s *Service) snapshot(queue string) (*deadletter.Snapshot, error) {
-	_, q, err := s.find(queue)
+func (s *Service) snapshot(queue string, unredacted bool) (*deadletter.Snapshot, *disclosure, error) {
+	name, q, err := s.find(queue)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return q.Snapshot()
+	snapshot, err := q.Snapshot()
+	return snapshot, s.disclosure(name, unredacted), err
 }
 
 // Letter returns one letter. Of several with the id, which a crash can leave, it is the newest.
-func (s *Service) Letter(ctx context.Context, queue, id string, maxBody int) (DeadLetter, error) {
-	snapshot, err := s.snapshot(queue)
+func (s *Service) Letter(ctx context.Context, queue, id string, maxBody int, unredacted bool) (DeadLetter, error) {
+	snapshot, d, err := s.snapshot(queue, unredacted)
 	if err != nil {
 		return DeadLetter{}, err
 	}
 	defer snapshot.Close()
 	l, _, err := s.findLetter(ctx, snapshot, queue, id)
-	return s.show(ctx, &l, maxBody), err
+	if err != nil {
+		return DeadLetter{}, err
+	}
+	defer s.logShown(queue, d)
+	return s.show(ctx, &l, maxBody, d), nil
 }
 
 func (s *Service) findLetter(ctx context.Context, in *deadletter.Snapshot, queue, id string) (l deadletter.Letter, index int, err error) {
@@ -233,5 +250,5 @@ func (s *Service) Edit(ctx context.Context, edit DeadLetterEdit) (DeadLetter, er
 	}
 	l.Edited = time.Now()
 	r.Replace(index, l)
-	return s.show(ctx, &l, 0), r.Commit(ctx)
+	return s.show(ctx, &l, 0, s.disclosure(name, false)), r.Commit(ctx)
 }

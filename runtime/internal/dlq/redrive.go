@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
@@ -51,7 +51,7 @@ func (s *Service) Redrive(ctx context.Context, request DeadLetterRedrive, dial D
 		w.rewrite.Close()
 		return DeadLetterJob{}, err
 	}
-	r := &redrive{sweep: w, target: to, rate: request.Rate}
+	r := &redrive{sweep: w, target: to, rate: request.Rate, maskedOnly: request.Topic != "" && !request.Unredacted}
 	r.batchMax, r.bytesMax = to.batchMax()
 	r.topicSink, _ = to.(*topicSinkTarget)
 	if r.rate > 0 {
@@ -79,6 +79,8 @@ type redrive struct {
 	rate     float64
 	batchMax int
 	bytesMax int
+	// maskedOnly says that the target runs no interceptor, and may get nothing in clear.
+	maskedOnly bool
 
 	topicSink *topicSinkTarget // target, or nil
 
@@ -116,7 +118,11 @@ func (r *redrive) run(ctx context.Context, j *job) error {
 			r.skip(l.ID, errors.New("it is a damaged line"))
 			return nil
 		}
-		if len(r.letters) > 0 && (r.bytes+eventBytes(&l) > r.bytesMax || !sameWay(&r.letters[0], &l)) {
+		if name := l.AwaitedMasking(); name != "" && r.maskedOnly {
+			r.skip(l.ID, fmt.Errorf("it has not passed interceptor %s, and a topic gets it as it is; confirm with --unredacted", name))
+			return nil
+		}
+		if len(r.letters) > 0 && (r.bytes+eventBytes(&l) > r.bytesMax || !source.SameWay(&r.letters[0], &l)) {
 			if err := flush(); err != nil {
 				return err
 			}
@@ -150,11 +156,6 @@ func eventBytes(l *deadletter.Letter) int {
 		size += len(key) + len(value)
 	}
 	return size
-}
-
-// sameWay reports whether two letters can be in one batch.
-func sameWay(a, b *deadletter.Letter) bool {
-	return a.Origin == b.Origin && slices.Equal(a.Passed, b.Passed) && (a.Passed == nil) == (b.Passed == nil)
 }
 
 // flush sends the batch when the rate allows it.

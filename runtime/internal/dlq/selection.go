@@ -35,8 +35,9 @@ type matcher struct {
 	decode func(topic, body, header []byte) ([]byte, error)
 
 	// The letters on which the filter failed, which do not match, and why the first did.
-	misfits int64
-	misfit  string
+	misfits      int64
+	misfit       string
+	misfitLetter deadletter.Letter // which misfit may quote
 }
 
 func (s DeadLetterSelection) compile(ctx context.Context, schemas *schema.Decoder) (*matcher, error) {
@@ -88,6 +89,7 @@ func (m *matcher) match(e deadletter.Entry) (l deadletter.Letter, ok bool, err e
 	if err != nil {
 		if m.misfits++; m.misfits == 1 {
 			m.misfit = err.Error()
+			m.misfitLetter = l
 		}
 	}
 	return l, ok, nil

@@ -33,7 +33,7 @@ type target interface {
 
 // isRefusal reports whether err is about the events that were sent, so that others may pass.
 func isRefusal(err error) bool {
-	return slices.ContainsFunc([]error{channel.ErrTooLarge, kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.InvalidRecord},
+	return slices.ContainsFunc([]error{source.ErrMasking, channel.ErrTooLarge, kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.InvalidRecord},
 		func(refusal error) bool { return errors.Is(err, refusal) })
 }
 
@@ -50,15 +50,15 @@ func (s *Service) target(ctx context.Context, queue deadletter.Name, request Dea
 		from, runs = owner.Source(queue.Component)
 	}
 	switch {
-	case request.Topic != "" && queue.Source && !request.Unredacted && (!runs || from.Redacts()):
-		return nil, invalid("the letters of source %s may hold data that a redact interceptor would remove, and a topic gets them as they are; "+
+	case request.Topic != "" && queue.Source && !request.Unredacted && (!runs || from.Masks()):
+		return nil, invalid("the letters of source %s may hold data that its interceptors would mask, and a topic gets them as they are; "+
 			"redrive them without a topic, or confirm with --unredacted", queue.Component)
 	case request.Topic != "":
 		return newTopicTarget(ctx, request.Topic, dial)
 	case !runs:
 		return nil, invalid("node %s does not run %s of agent %s; deploy it again, placed on that node, wait for its failover, or redrive into a topic (--topic)", s.node, queue.Component, queue.Agent)
 	case queue.Source:
-		return &sourceTarget{source: from}, nil
+		return &sourceTarget{source: from, unredacted: request.Unredacted}, nil
 	}
 	to, err := owner.RedriveChannel(queue.Component)
 	if err != nil {
@@ -93,8 +93,9 @@ func (t sinkTarget) send(ctx context.Context, letters []deadletter.Letter) ([]bo
 
 // sourceTarget is the interceptors, selector and channels of a source.
 type sourceTarget struct {
-	source   source.Ref
-	redriver *source.Redriver // made on first use, as it may start a JVM
+	source     source.Ref
+	unredacted bool
+	redriver   *source.Redriver // made on first use, as it may start a JVM
 }
 
 func (t *sourceTarget) String() string { return "the interceptors of source " + t.source.Name() }
@@ -112,6 +113,7 @@ func (t *sourceTarget) send(ctx context.Context, letters []deadletter.Letter) (_
 		if t.redriver, err = t.source.Redriver(ctx); err != nil {
 			return nil, err
 		}
+		t.redriver.Unredacted = t.unredacted
 	}
 	return nil, t.redriver.Send(letters)
 }

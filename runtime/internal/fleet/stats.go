@@ -23,10 +23,11 @@ const (
 	CauseRestarted           = "restarted"
 	CauseReloadRejected      = "reload_rejected"
 	CauseAuditLog            = "audit_log_failing"
+	CauseEventsRejected      = "events_rejected"
 )
 
 // HostCauses lists them. They are values of a metric's label, so a node accepts no others.
-var HostCauses = []string{CauseStoreNotWritable, CauseDeadLetterQueueFull, CauseRestarted, CauseReloadRejected, CauseAuditLog}
+var HostCauses = []string{CauseStoreNotWritable, CauseDeadLetterQueueFull, CauseRestarted, CauseReloadRejected, CauseAuditLog, CauseEventsRejected}
 
 // AddComponents takes the stats that components have. Calling it again changes nothing.
 func (s *HostSummary) AddComponents(agents []Agent) {

@@ -23,6 +23,9 @@ func (v *Verdict) checkLetters(before Snapshot, a agent.Status, formerName strin
 	if ran && was.Started.Equal(a.Started) { // else its counts have begun again
 		dead, delivered = lettersSince(was, a), delivered-min(was.Ledger.Delivered, delivered)
 	}
+	if ofSources := sourceLettersSince(was, a); ofSources < minLetters || share(ofSources, delivered) < oddShare {
+		dead -= ofSources // any log has an odd bad line; checkRejections finds those of a quiet source
+	}
 	last, hadLetters := before.LastLetter[formerName]
 	gap := before.At.Sub(last)
 	flowed := was.Ledger.Delivered > 0
@@ -58,6 +61,13 @@ func restartedSince(a agent.Status, at time.Time) bool {
 	at = at.Add(-time.Second)
 	return slices.ContainsFunc(a.Sources, func(s agent.SourceStatus) bool { return s.Started.After(at) }) ||
 		slices.ContainsFunc(a.Sinks, func(k agent.SinkStatus) bool { return k.Started.After(at) })
+}
+
+func sourceLettersSince(was, is agent.Status) int64 {
+	if !was.Started.Equal(is.Started) {
+		was = agent.Status{}
+	}
+	return lettersSince(was, agent.Status{Sources: is.Sources})
 }
 
 // lettersSince goes by component, since one that has restarted counts from 0.

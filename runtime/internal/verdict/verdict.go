@@ -47,6 +47,7 @@ type Verdict struct {
 // elapsed ago.
 func Check(before, now Snapshot, plan topologies.Plan, elapsed time.Duration) Verdict {
 	v := CheckComponents(before, now, plan)
+	v.checkRejections(before, now, plan, elapsed)
 	for _, a := range now.Agents {
 		if changesAgent(plan, a.Name) {
 			v.checkLetters(before, a, cmp.Or(plan.RenamedAgents()[a.Name], a.Name), elapsed)

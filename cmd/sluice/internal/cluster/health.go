@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/failure"
 	"github.com/sluicehq/sluice/internal/text/plural"
@@ -104,7 +105,8 @@ func (r healthReport) writeProblems(w io.Writer, failing []string, partitions in
 func failingComponents(ctx context.Context, c *admin.Client) (components []string) {
 	overview, _ := c.Overview(ctx, admin.OverviewQuery{})
 	for _, f := range overview.Failures {
-		if f.Health == "error" && strings.HasPrefix(f.Path, "agent/") {
+		failing := f.Health == "error" || strings.Contains(f.Reason, agent.Rejecting)
+		if failing && strings.HasPrefix(f.Path, "agent/") {
 			components = append(components, fmt.Sprintf("on node %s, %s: %s", f.Node, f.Path, cli.FirstLine(f.Reason)))
 		}
 	}

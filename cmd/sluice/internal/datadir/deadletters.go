@@ -12,13 +12,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/persistence/encryption"
 )
 
 // PrintDeadLetters prints the lines of dead-letter files, decrypted with the keys of the
 // data directory dir. Without files it prints all of dir's. The node may be running.
-func PrintDeadLetters(cmd *cobra.Command, dir string, files []string) error {
+func PrintDeadLetters(cmd *cobra.Command, dir string, files []string, unredacted bool) error {
 	cipher, err := cipherOf(cmd, dir)
 	if err != nil {
 		return err
@@ -32,7 +34,7 @@ func PrintDeadLetters(cmd *cobra.Command, dir string, files []string) error {
 			files = append(files, filepath.Join(dir, name))
 		}
 	}
-	unreadable := 0
+	unreadable, withheld := 0, 0
 	for _, path := range files {
 		f, err := os.Open(path)
 		if err != nil {
@@ -46,11 +48,18 @@ func PrintDeadLetters(cmd *cobra.Command, dir string, files []string) error {
 				unreadable++
 				_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "%s:%d: skipped: the line is damaged, was cut off by a crash, or is of another data directory\n", path, number)
 			}
+			if l := deadletter.Decode(plain); !unredacted && l.MayBeUnmasked() {
+				withheld++
+				return new(l.Withheld()).Line()
+			}
 			return plain
 		}))
 		if err := errors.Join(err, f.Close()); err != nil {
 			return err
 		}
+	}
+	if withheld > 0 {
+		cli.Say(cmd.ErrOrStderr(), "the events of %s are withheld, since they may not be masked; --unredacted prints them", plural.Count(withheld, "letter"))
 	}
 	if unreadable > 0 {
 		return &cli.ExitError{Code: cli.ExitDisk}

@@ -39,6 +39,8 @@ type session struct {
 	form    *string
 	connect func() (*admin.Client, error)
 	node    string
+	// unredacted asks for the events that have not passed their source's masking.
+	unredacted bool
 
 	client *admin.Client
 	queues []admin.DeadLetterQueue
@@ -71,6 +73,18 @@ func withSession(cmd *cobra.Command, run func(s *session, args []string) error, 
 		return run(s, args)
 	}
 }
+
+// withReading is withSession for a command that shows events.
+func withReading(cmd *cobra.Command, run func(s *session, args []string) error, forms ...string) {
+	unredacted := cmd.Flags().Bool("unredacted", false, "also show events that have not passed their source's masking; this is audited")
+	withSession(cmd, func(s *session, args []string) error {
+		s.unredacted = *unredacted
+		return run(s, args)
+	}, forms...)
+}
+
+// errWithheld keeps a script or an editor from taking a withheld body for an empty one.
+var errWithheld = errors.New("the event is withheld, since it has not passed its source's masking; ask for it with --unredacted")
 
 // named returns the queues of one name, one per node that has it.
 func named(all []admin.DeadLetterQueue, name string) ([]admin.DeadLetterQueue, error) {
@@ -113,8 +127,12 @@ func withSelection(cmd *cobra.Command) *admin.DeadLetterSelection {
 
 // letter finds a letter in the session's queues.
 func (s *session) letter(id string) (admin.DeadLetterQueue, admin.DeadLetter, error) {
+	get := s.client.DeadLetter
+	if s.unredacted {
+		get = s.client.UnredactedDeadLetter
+	}
 	for _, q := range s.queues {
-		l, err := s.client.DeadLetter(s.cmd.Context(), q.Node, q.Name, id)
+		l, err := get(s.cmd.Context(), q.Node, q.Name, id)
 		if !errors.Is(err, admin.ErrNotFound) {
 			return q, l, err
 		}

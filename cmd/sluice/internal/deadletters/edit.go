@@ -41,7 +41,7 @@ A new body has 5 MiB at most.`,
 	cmd.Flags().StringVar(&f.file, "body-file", "", "read the new body from this file; - is standard input")
 	cmd.Flags().StringArrayVar(&f.set, "header", nil, "set a header, as NAME=VALUE (repeatable)")
 	cmd.Flags().StringArrayVar(&f.remove, "remove-header", nil, "remove a header (repeatable)")
-	withSession(cmd, func(s *session, args []string) error {
+	withReading(cmd, func(s *session, args []string) error {
 		edit, err := f.read(cmd)
 		if err != nil {
 			return err
@@ -51,6 +51,9 @@ A new body has 5 MiB at most.`,
 			return err
 		}
 		if edit.Body == nil && len(f.set)+len(f.remove) == 0 {
+			if l.Withheld {
+				return errWithheld
+			}
 			body, err := runEditor(cmd, l.Body)
 			if err != nil {
 				return err

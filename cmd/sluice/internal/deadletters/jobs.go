@@ -28,9 +28,9 @@ func newRedrive() *cobra.Command {
 		Use:   "redrive QUEUE [ID...]",
 		Short: "Send dead letters again",
 		Long: `Sends the letters of a queue again: all, or those selected. A sink's letters go into its channel,
-and a source's letters through its interceptors. With --topic they go to that topic instead.
-A letter leaves the queue only when its event is durable or delivered, so a crash loses none.
-A letter that fails again comes back with the same id.
+and a source's letters through the interceptors that they have not passed.
+With --topic they go to that topic instead. A letter leaves the queue only when its event is
+durable or delivered, so a crash loses none. A letter that fails again comes back with the same id.
 
 A sink that reads a topic channel gets its letters directly, on whichever node it runs, and a data
 lake gets each record once. The command then waits for delivery, and exits with 1 if a letter fails.
@@ -44,7 +44,7 @@ The redrive runs on the nodes, one after the other. Ctrl-C stops it; a lost conn
 	var request admin.DeadLetterRedrive
 	cmd.Flags().BoolVar(&request.DryRun, "dry-run", false, "only count the letters and check where they would go")
 	cmd.Flags().StringVar(&request.Topic, "topic", "", "produce the events to this topic of the cluster instead")
-	cmd.Flags().BoolVar(&request.Unredacted, "unredacted", false, "allow --topic for letters that have not passed their source's redact interceptor")
+	cmd.Flags().BoolVar(&request.Unredacted, "unredacted", false, "allow letters to bypass masking: with --topic, or after their source's masking has changed")
 	rate := cmd.Flags().String("rate", "", "letters per second, such as 500 or 500/s (default: unlimited)")
 	help.SetType(cmd.Flags(), "rate", "rate")
 	withSession(cmd, func(s *session, args []string) (err error) {

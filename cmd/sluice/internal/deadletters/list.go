@@ -43,7 +43,7 @@ func newList() *cobra.Command {
 	}
 	selection := withSelection(cmd)
 	limit := cmd.Flags().Uint("limit", 100, "stop after this many letters; 0 is all")
-	withSession(cmd, func(s *session, args []string) error {
+	withReading(cmd, func(s *session, args []string) error {
 		switch {
 		case len(args) > 0:
 			return errors.Join(s.listLetters(*selection, int(*limit)), s.missing)
@@ -104,11 +104,17 @@ type placedLetter struct {
 
 func (s *session) listLetters(selection admin.DeadLetterSelection, limit int) error {
 	var rows [][]string
-	query := admin.DeadLetterQuery{DeadLetterSelection: selection}
+	query := admin.DeadLetterQuery{DeadLetterSelection: selection, Unredacted: s.unredacted}
 	if *s.form != "json" {
 		query.MaxBody = (bodyWidth + 1) * utf8.UTFMax
 	}
+	withheld := int64(0)
 	more, err := s.eachLetter(query, limit, func(l placedLetter) error {
+		body := cmp.Or(l.Decoded, string(l.Body))
+		if l.Withheld {
+			body = "(withheld)"
+			withheld++
+		}
 		switch *s.form {
 		case "name":
 			return s.print("%s", l.ID)
@@ -119,7 +125,7 @@ func (s *session) listLetters(selection admin.DeadLetterSelection, limit int) er
 			}
 			return err
 		}
-		rows = append(rows, []string{l.ID, l.Node, clock(l.Time), fmt.Sprint(l.Redrives), l.Code, shorten(l.Reason, reasonWidth), shorten(cmp.Or(l.Decoded, string(l.Body)), bodyWidth)})
+		rows = append(rows, []string{l.ID, l.Node, clock(l.Time), fmt.Sprint(l.Redrives), l.Code, shorten(l.Reason, reasonWidth), shorten(body, bodyWidth)})
 		return nil
 	})
 	switch {
@@ -128,6 +134,9 @@ func (s *session) listLetters(selection admin.DeadLetterSelection, limit int) er
 		err = s.print("no letters")
 	default:
 		err = cli.Table(s.cmd.OutOrStdout(), "ID NODE TIME REDRIVES CODE REASON BODY", rows)
+	}
+	if withheld > 0 && *s.form != "name" {
+		s.note("the events of %s are withheld, since they have not passed their source's masking; --unredacted shows them", letters(withheld))
 	}
 	if more {
 		s.note("stopped after %s; --limit 0 lists all", letters(int64(limit)))
@@ -196,7 +205,7 @@ func newShow() *cobra.Command {
   sluice dlq show a1/k1 3f9c2a7be1d04c55 -o body`,
 		Args: cobra.ExactArgs(2),
 	}
-	withSession(cmd, func(s *session, args []string) error {
+	withReading(cmd, func(s *session, args []string) error {
 		q, l, err := s.letter(args[1])
 		out := cmd.OutOrStdout()
 		switch {
@@ -205,6 +214,8 @@ func newShow() *cobra.Command {
 			err = cli.WriteJSON(out, placedLetter{q.Node, q.Name, l})
 		case *s.form == "table":
 			err = writeLetter(out, placedLetter{q.Node, q.Name, l})
+		case l.Withheld:
+			err = errWithheld
 		case terminal.IsTerminal(out):
 			_, err = fmt.Fprintln(out, terminal.EscapeLines(string(l.Body)))
 		default:
@@ -244,7 +255,9 @@ func writeLetter(w io.Writer, l placedLetter) error {
 	if l.Schema != nil {
 		field("schema", l.Schema.String())
 	}
-	if l.Schema.Decoded() {
+	if l.Withheld {
+		b.WriteString("\n" + errWithheld.Error() + "\n")
+	} else if l.Schema.Decoded() {
 		b.WriteString("\n" + terminal.EscapeLines(l.Decoded) + "\n")
 	} else if utf8.Valid(l.Body) {
 		b.WriteString("\n" + terminal.EscapeLines(string(l.Body)) + "\n")

@@ -17,7 +17,7 @@ func (h *Harness) DeadLetters(ctx context.Context) (map[string][]admin.DeadLette
 			return nil, fmt.Errorf("list the dead letters of %s: %w", n.Name, err)
 		}
 		for _, queue := range all.Queues {
-			query := admin.DeadLetterQuery{Limit: 1000}
+			query := admin.DeadLetterQuery{Limit: 1000, Unredacted: true} // the events are the test's own
 			query.Queue = queue.Name
 			for more := queue.Letters > 0; more; more = query.Cursor != "" {
 				page, err := n.client.DeadLetters(ctx, n.Name, query)

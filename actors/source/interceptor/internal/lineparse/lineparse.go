@@ -8,6 +8,7 @@ package lineparse
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"strconv"
 	"sync/atomic"
@@ -27,8 +28,9 @@ const (
 	// depthMax bounds the parts of a dotted name.
 	depthMax = 16
 
-	timeHeader  = "timestamp"
-	errorHeader = "parseError"
+	timeHeader = "timestamp"
+	// ErrorHeader marks a line that does not match.
+	ErrorHeader = "parseError"
 )
 
 var (
@@ -141,6 +143,17 @@ func (in *Interceptor) mismatch(batch *record.Slab, i int, reason error) (keep b
 	w.buf = appendString(append(w.buf, `,"_parse_error":`...), []byte(reason.Error()))
 	w.buf = append(w.buf, '}')
 	batch.SetBody(i, w.buf)
-	batch.SetHeader(i, errorHeader, marked)
+	batch.SetHeader(i, ErrorHeader, marked)
 	return true
+}
+
+// Unwrap returns the line in a body that mismatch has made, unless fields were added or removed since.
+func Unwrap(body []byte) (line []byte, ok bool) {
+	var fields map[string]string
+	if json.Unmarshal(body, &fields) != nil || len(fields) != 2 {
+		return nil, false
+	}
+	message, hasLine := fields["message"]
+	_, hasReason := fields["_parse_error"]
+	return []byte(message), hasLine && hasReason
 }

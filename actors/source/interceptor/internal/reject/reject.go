@@ -14,6 +14,12 @@ type DeadLetters interface {
 	Add(batch *record.Slab, i int, code, reason string)
 }
 
+// Counter is implemented by the DeadLetters of a running source, whose health shows rejected events.
+type Counter interface {
+	// CountRejected counts an event that is kept or dropped. Add counts the others.
+	CountRejected(code string)
+}
+
 // Action is the value of a property such as onInvalid.
 type Action string
 
@@ -28,12 +34,14 @@ const (
 type Policy struct {
 	Action  Action
 	letters DeadLetters
+	counter Counter // may be nil
 }
 
 // Read returns the policy that a property names. Without letters, DeadLetter keeps the event:
 // a chain that is built outside a source must not lose it.
 func Read(s topologies.Settings, property string, letters DeadLetters) Policy {
-	p := Policy{Action(strings.ToLower(strings.TrimSpace(s.String(property)))), letters}
+	p := Policy{Action: Action(strings.ToLower(strings.TrimSpace(s.String(property)))), letters: letters}
+	p.counter, _ = letters.(Counter)
 	switch p.Action {
 	case Keep, Drop:
 	case DeadLetter:
@@ -51,6 +59,11 @@ func Read(s topologies.Settings, property string, letters DeadLetters) Policy {
 func (p Policy) Apply(batch *record.Slab, i int, code string, reason func() string) (keep bool) {
 	if p.Action == DeadLetter {
 		p.letters.Add(batch, i, code, reason())
+	} else if p.counter != nil && !p.isOptional(code) {
+		p.counter.CountRejected(code)
 	}
 	return p.Action == Keep
 }
+
+// isOptional reports whether the event only lacks a field that it need not have.
+func (p Policy) isOptional(code string) bool { return p.Action == Keep && code == "missing_field" }

@@ -39,7 +39,7 @@ export async function redrive(queue, selection) {
         ' A letter leaves the queue once its event is durable or delivered, and comes back if it fails again.'),
       textField('Letters per second', { name: 'rate', type: 'number', min: 0.01, step: 'any', placeholder: 'no limit' }),
       textField('Into a topic instead', { name: 'topic' }, isSource && 'A topic gets the events as they are, without any interceptor.'),
-      isSource && checkbox('The topic may get data that redact would remove', { name: 'unredacted' }),
+      isSource && checkbox('Let events bypass their masking, as those for a topic do', { name: 'unredacted' }),
     ],
     onSubmit: ({ rate, topic, unredacted }) => start('redrive', queue, selection, { rate: Number(rate), topic: topic.trim(), unredacted: Boolean(unredacted) }),
   });

@@ -33,7 +33,7 @@ function bodyOf({ body = '', bodyBytes: size }) {
 /** @param {API.DeadLetterQueue} queue @param {string} id @param {() => void} onChange */
 export function openLetter(queue, id, onChange) {
   const drawer = openDrawer(`Letter ${clip(id, 32)}`, loading());
-  const place = { node: queue.node, queue: queue.name, id };
+  const place = { node: queue.node, queue: queue.name, id, unredacted: '' };
   let view = '';
   const load = () => get('/api/v1/dlq/letter', { ...place, maxBody: bodyMax }, { signal: drawer.signal })
     .then(draw, (error) => aborted(error) || render(drawer.body, errorState(error)));
@@ -51,16 +51,21 @@ export function openLetter(queue, id, onChange) {
     save(`${id}.bin`, new Blob([bytesOf({ base64: whole.body, size: whole.bodyBytes })]));
   }
 
+  const withheldNotice = () => notice('info', h('div', { class: 'row' },
+    h('span', { class: 'grow' }, 'This event has not passed its source’s masking, and may hold secrets. Showing it is audited.'),
+    button('Show the event', () => { place.unredacted = 'true'; return load(); }, { small: true })));
+
   /** @param {API.DeadLetter} letter */
   function draw(letter) {
     const body = view === 'hex' ? bodyOf(letter) : shownBody(letter), headers = Object.entries(letter.headers ?? {});
     const as = view || (body.base64 ? 'hex' : isJSON(body) ? 'json' : 'text'), asJSON = as === 'json' && isJSON(body);
     const damaged = letter.code === 'damaged_line' && 'A damaged line is not an event.';
+    const withheld = letter.withheld && 'Show the event first.';
     const tooLarge = (bodyOf(letter).truncated || JSON.stringify(headers).length > bodyMax) && `It is larger than ${bytes(bodyMax)}: use sluice dlq edit.`;
     render(drawer.body,
       h('div', { class: 'row' },
         button('Redrive', () => remove(redrive), { kind: 'primary', disabled: damaged }),
-        button('Edit', async () => { if (await edit(queue, letter)) { onChange(); await load(); } }, { disabled: damaged || tooLarge }),
+        button('Edit', async () => { if (await edit(queue, letter)) { onChange(); await load(); } }, { disabled: damaged || withheld || tooLarge }),
         button('Purge', () => remove(purge), { kind: 'danger' })),
       facts([
         ['Time', dateTime(letter.time, { ms: true })],
@@ -68,7 +73,7 @@ export function openLetter(queue, id, onChange) {
         ['Code', visible(letter.code)], ['Reason', h('span', { class: 'break' }, visible(letter.reason))], ['Redrives', count(letter.redrives)],
         letter.edited ? ['Edited', dateTime(letter.edited)] : null,
       ]),
-      panel(['Body ', h('span', { class: 'muted' }, bytes(body.size))], {
+      withheld ? withheldNotice() : panel(['Body ', h('span', { class: 'muted' }, bytes(body.size))], {
         key: 'body',
         actions: [segmented('Show the body as', views, as, (chosen) => { view = chosen; draw(letter); }), button('Download', download, { small: true })],
       },

@@ -132,7 +132,7 @@ export function mountQueue(page, node, name) {
               l.redrives > 0 && [' ', badge(`redriven ${l.redrives}×`, 'warn')], l.edited && [' ', badge('edited', 'info')]],
           },
           { label: 'Reason', class: 'dlq-text', cell: (l) => h('span', { class: 'records-text', title: clip(visible(l.reason), 400) }, clip(visible(l.reason), 200)) },
-          { label: 'Body', class: 'dlq-text mono', cell: (l) => preview(shownBody(l)) },
+          { label: 'Body', class: 'dlq-text mono', cell: (l) => l.withheld ? badge('withheld', 'info') : preview(shownBody(l)) },
         ],
       }),
       (found.next || param('cursor')) && h('div', { class: 'pager' },
