@@ -21,6 +21,7 @@ func TestATombstonePassesInterceptorsThatExpectABody(t *testing.T) {
 		{"expr", []string{"filter", `headers.key != "k"`}, nil},
 		{"expr", []string{"filter", `headers.type == "order"`}, []string{tombstone}},
 		{"expr", []string{"filter", `headers["sluice.record.tombstone"] == nil`}, nil},
+		{"parse", []string{"format", "json"}, []string{tombstone}},
 		{"regex_filter", []string{"regex", "x"}, []string{tombstone}},
 		{"regex_filter", []string{"regex", "^$", "excludeEvents", "true"}, nil},
 		{"remove_header", []string{"matching", "(?!key).*"}, []string{tombstone}},

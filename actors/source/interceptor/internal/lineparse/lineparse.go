@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/internal/recordfield"
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/reject"
 	"github.com/sluicehq/sluice/internal/encoding/eventtime"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -98,6 +99,9 @@ func (in *Interceptor) Intercept(batch *record.Slab) error {
 
 // event reports whether record i stays.
 func (in *Interceptor) event(batch *record.Slab, i int) bool {
+	if recordfield.IsTombstone(batch, i) {
+		return true
+	}
 	w := &in.out
 	w.reset()
 	err := errEmpty
