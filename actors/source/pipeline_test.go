@@ -25,7 +25,7 @@ func TestEventsThatAFullQueueDiscardsAtAStopCountAsLost(t *testing.T) {
 	spec := &Spec{Name: "r1", Store: n.Store, Log: slog.New(slog.DiscardHandler), DeadLetterQueue: queue}
 	chain := []interceptor.Interceptor{new(interceptor.Java)}
 	q := &pipeline{
-		emitter: &emitter{Spec: spec, chain: chain, letters: &deadLetters{spec: spec, names: []string{"java"}, chain: chain}},
+		emitter: &emitter{Spec: spec, chain: chain, letters: &deadLetters{spec: spec, names: []string{"java"}, steps: make([]deadletter.Step, 1), chain: chain}},
 		room:    semaphore.NewWeighted(pipelineBytes),
 	}
 	q.ctx, q.abort = context.WithCancel(t.Context())
