@@ -59,6 +59,9 @@ func (i *Image) Credential(user, mechanism string) (Credential, bool) {
 	return c, ok && user != "" && json.Unmarshal([]byte(text), &c) == nil
 }
 
+// StoredCredential returns a user's verifier as it is stored, or "". It does not allocate.
+func (i *Image) StoredCredential(user, mechanism string) string { return i.users[user][mechanism] }
+
 // UserSeed returns the Seed of the AlterUsers that seeded the cluster, or "".
 func (i *Image) UserSeed() string { return i.users[""][seedEntry] }
 

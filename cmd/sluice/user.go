@@ -60,8 +60,8 @@ func newUserPasswd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "passwd NAME",
 		Short: "Change a user's password",
-		Long: `Changes a user's password, for every mechanism that the user has. Open connections stay
-until they must re-authenticate (connections.max.reauth.ms).`,
+		Long: `Changes a user's password, for every mechanism that the user has. The user's open
+connections and delegation tokens end.`,
 		Example: `  sluice user passwd alice
   sluice user passwd alice --generate -o json`,
 		Args: cobra.ExactArgs(1),
@@ -81,8 +81,7 @@ func newUserDelete() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete NAME...",
 		Short: "Delete users",
-		Long: `Deletes users and their delegation tokens. Their ACLs and quotas stay, and so do their open
-connections until they must re-authenticate (connections.max.reauth.ms).`,
+		Long:  `Deletes users. Their open connections and delegation tokens end. Their ACLs and quotas stay.`,
 		Example: `  sluice user delete alice --yes
   sluice user delete alice bob --yes -o json`,
 		Args: cobra.MinimumNArgs(1),

@@ -118,7 +118,9 @@ func (c tokenCluster) wantTokensDeletedWithTheirOwner() {
 	connection := c.logIn(passwordOf("leaver")).SeedBrokers()[0]
 	createOwn := func() error {
 		response, err := kmsg.NewPtrCreateDelegationTokenRequest().RequestWith(ctx, connection)
-		c.Must(err)
+		if err != nil {
+			return err
+		}
 		return kerr.ErrorForCode(response.ErrorCode)
 	}
 	c.Must(createOwn())
@@ -127,7 +129,13 @@ func (c tokenCluster) wantTokensDeletedWithTheirOwner() {
 	c.wantListed(true, "admin", token)
 	alter([]kadm.DeleteSCRAM{{User: "leaver", Mechanism: kadm.ScramSha256}})
 	c.awaitLogin(token, kerr.SaslAuthenticationFailed)
-	harness.Until(c.T, "a deleted user gets no token", func() bool { return errors.Is(createOwn(), kerr.DelegationTokenRequestNotAllowed) })
+	harness.Until(c.T, "a deleted user's connection ends", func() bool { return errors.Is(createOwn(), kerr.SaslAuthenticationFailed) })
+
+	alter(nil, kadm.UpsertSCRAM{User: "leaver", Mechanism: kadm.ScramSha512, Iterations: 4096, Password: "leaked"})
+	token = c.create(admin, kadm.CreateDelegationToken{Owner: new(userPrincipal("leaver"))})
+	c.awaitLogin(token, nil)
+	alter(nil, kadm.UpsertSCRAM{User: "leaver", Mechanism: kadm.ScramSha512, Iterations: 4096, Password: "replaced"})
+	c.awaitLogin(token, kerr.SaslAuthenticationFailed)
 }
 
 // wantNoEscalation checks that a super user's token opens nothing but Kafka's protocol.

@@ -13,7 +13,7 @@ type Logins struct {
 var (
 	saslLogins  = desc("sluice_sasl_logins_total", "SASL logins, re-authentications included, by result: ok or failed.", "node", "result")
 	saslReauth  = desc("sluice_sasl_reauthentications_total", "Successful re-authentications.", "node")
-	saslExpired = desc("sluice_sasl_expired_sessions_total", "Connections closed for sending a request after their session expired.", "node")
+	saslExpired = desc("sluice_sasl_expired_sessions_total", "Connections closed because their session had expired, or their password or token was withdrawn.", "node")
 	saslDropped = desc("sluice_sasl_dropped_connections_total", "Connections closed for not logging in in time, or because too many had not.", "node")
 	saslPending = desc("sluice_sasl_pending_connections", "Open connections that have not logged in yet.", "node")
 )

@@ -35,13 +35,6 @@ var errTokenRequestNotAllowed = &controller.Refusal{
 	Why:  "the client must log in by SASL or with a certificate, and not with a token",
 }
 
-// errUserDeleted keeps a connection that outlives its user from getting new credentials.
-var errUserDeleted = &controller.Refusal{Code: kerr.DelegationTokenRequestNotAllowed, Why: "the client's user was deleted after its login"}
-
-func isStoredUser(image *controller.Image, p security.Principal) bool {
-	return len(storedMechanisms(image, p.Name())) > 0
-}
-
 // mayRequestTokens reports whether the client has logged in with a credential of its own.
 func (r *request) mayRequestTokens() bool {
 	return r.client.inProcess == nil && r.client.token == "" && r.client.aclClient().Principal != security.Anonymous
@@ -53,8 +46,6 @@ func (h *tokenHandler) admit(r *request) error {
 		return errTokenRequestNotAllowed
 	case !h.tokens.Enabled():
 		return delegation.ErrDisabled
-	case r.client.storedUser && !isStoredUser(h.cluster.image(), r.client.aclClient().Principal):
-		return errUserDeleted
 	}
 	return nil
 }

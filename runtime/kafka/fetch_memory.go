@@ -22,6 +22,9 @@ const (
 // pollWait is how long r may wait for records if its client asks for millis.
 func (r *request) pollWait(millis int32) time.Duration {
 	wait := time.Duration(max(millis, 0)) * time.Millisecond
+	if end := r.client.expires; !end.IsZero() { // it would get records that were written after its session
+		wait = min(wait, max(time.Until(end), 0))
+	}
 	if r.charged > connAllowance {
 		return min(wait, chargedWaitMax)
 	}

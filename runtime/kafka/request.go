@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/audit"
 	"github.com/sluicehq/sluice/runtime/internal/inprocess"
+	"github.com/sluicehq/sluice/runtime/internal/sasl"
 )
 
 // client is who sent a request.
@@ -22,7 +23,8 @@ type client struct {
 	software, softwareVersion string              // from ApiVersions
 	principal                 string              // User:ANONYMOUS unless it has authenticated
 	token                     string              // the id of the delegation token that it logged in with, if any
-	storedUser                bool                // its principal was a stored user at its login; set only if tokens are enabled
+	password                  *sasl.Password      // the stored credential that it logged in with, if any
+	expires                   time.Time           // its session; zero: never
 	inProcess                 *inprocess.Identity // nil for the client of a listener
 }
 

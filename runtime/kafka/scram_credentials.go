@@ -77,6 +77,9 @@ func (h *securityHandler) alterSCRAMCredentials(r *request) {
 		results, err := alterUsers(ctx, h.catalog.Controller(), q)
 		for i, c := range valid {
 			c.err = resultOf(results, err, i)
+			if c.err == nil && security.User(c.Name) == r.client.aclClient().Principal {
+				r.client.password.Adopt()
+			}
 		}
 	}
 	resp := kmsg.NewPtrAlterUserSCRAMCredentialsResponse()
@@ -87,21 +90,27 @@ func (h *securityHandler) alterSCRAMCredentials(r *request) {
 	r.answer(resp)
 }
 
-// alterUsers removes the delegation tokens of the users that q deletes, who could no longer
-// expire them. That comes first, so that a request that fails can be repeated.
+// alterUsers removes the delegation tokens of the users that q deletes or gives a new password:
+// whoever knew the old one may have made some. That comes first, so that a request that fails can be repeated.
 func alterUsers(ctx context.Context, metadata controller.Ref, q controller.AlterUsers) ([]controller.Result, error) {
 	if delegation.Stored(metadata.Image()) > 0 {
 		if err := metadata.CatchUp(ctx); err != nil {
 			return nil, err
 		}
 	}
-	deleted := map[security.Principal]bool{}
+	withdrawn := map[security.Principal]bool{}
 	for _, u := range q.Users {
-		if len(u.Delete) > 0 && slices.Equal(u.Delete, storedMechanisms(metadata.Image(), u.Name)) {
-			deleted[security.User(u.Name)] = true
+		stored := storedMechanisms(metadata.Image(), u.Name)
+		deletes := len(u.Delete) > 0 && slices.Equal(u.Delete, stored)
+		replaces := slices.ContainsFunc(stored, func(mechanism string) bool {
+			_, sets := u.Set[mechanism]
+			return sets
+		})
+		if deletes || replaces {
+			withdrawn[security.User(u.Name)] = true
 		}
 	}
-	if err := delegation.Revoke(ctx, metadata, deleted); err != nil {
+	if err := delegation.Revoke(ctx, metadata, withdrawn); err != nil {
 		return nil, err
 	}
 	return metadata.AlterUsers(ctx, q)

@@ -18,7 +18,6 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/runtime/internal/sasl"
-	"github.com/sluicehq/sluice/runtime/internal/security"
 )
 
 func TestCredentialsAreAlteredAndDescribedAsByKafka(t *testing.T) {
@@ -78,22 +77,10 @@ func TestCredentialsAreAlteredAndDescribedAsByKafka(t *testing.T) {
 }
 
 func TestAStoredUserLogsInWithEveryPasswordMechanism(t *testing.T) {
-	w := startWhole(t, func(o *Options) {
-		node := sasl.Node{Users: sasl.NewUsers(o.Broker.Controller().Image), Stats: &sasl.Stats{}}
-		var err error
-		if o.SASL, err = node.Listener(security.Props{Listener: "OUT", Configs: map[string]string{
-			"sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512", "connection.failed.authentication.delay.ms": "1",
-			"listener.name.out.plain.sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required user_admin="static";`,
-		}}); err != nil {
-			t.Fatal(err)
-		}
-	})
+	w := startUsersNode(t)
 	const user, password = "al=ice,1", "pass word"
-	admin := kadm.NewClient(w.kgo(kgo.SASL(saslplain.Auth{User: "admin", Pass: "static"}.AsMechanism())))
 	for _, mechanism := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} {
-		if done, err := admin.AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{{User: user, Mechanism: mechanism, Password: password}}); err != nil || !done.Ok() {
-			t.Fatal(done, err)
-		}
+		w.setPassword(w.admin, user, mechanism, password)
 	}
 	for _, c := range []struct {
 		user, password string

@@ -115,7 +115,7 @@ func (s *session) admit(a *api, size int) error {
 	case s == nil:
 		return nil
 	case s.state == authenticated:
-		return s.checkExpiry(a)
+		return s.checkEnd(a)
 	}
 	limit := s.listener.MaxRequest
 	if a.key == saslAuthenticateKey && s.state != wantHandshake {
@@ -134,39 +134,6 @@ func (s *session) admit(a *api, size int) error {
 	}
 	s.refuse(why, time.Now())
 	return errSessionOver
-}
-
-// checkExpiry ends an expired session at its next request, as Kafka does: clients
-// re-authenticate only when they have something to send.
-func (s *session) checkExpiry(a *api) error {
-	if s.expires.IsZero() || a.key == saslHandshakeKey {
-		return nil
-	}
-	why := s.whyExpired()
-	if why == "" {
-		return nil
-	}
-	s.listener.Stats.Expired.Add(1)
-	e := s.event()
-	e.Type, e.Request, e.Detail = audit.Denial, a.name, why
-	s.conn.server.o.Audit.Record(e)
-	if s.conn.server.pending.expired.note() {
-		s.conn.server.log.Warn("closed a connection: "+e.Detail, "listener", e.Listener, "host", e.Host, "principal", shortened(string(e.Principal)))
-	}
-	return errSessionOver
-}
-
-// whyExpired is "" while the session lasts. It also ends with a token that is expired early.
-func (s *session) whyExpired() string {
-	if !time.Now().Before(s.expires) {
-		return "the session has expired and the client did not re-authenticate"
-	}
-	if s.identity.Token != "" {
-		if _, err := s.conn.server.o.Tokens.Check(s.identity.Token); err != nil {
-			return "the session's delegation token has expired"
-		}
-	}
-	return ""
 }
 
 // attach keeps the requests of clients that have not logged in out of the others' memory.
@@ -221,9 +188,7 @@ func (s *session) complete(id sasl.Identity) error {
 	}
 	s.state, s.identity, s.exchange, s.requests, s.tokens = authenticated, id, nil, 0, 0
 	s.conn.client.principal, s.conn.client.token = string(id.Principal), id.Token
-	if o := &s.conn.server.o; o.Tokens.Enabled() {
-		s.conn.client.storedUser = isStoredUser(o.Broker.Controller().Image(), id.Principal)
-	}
+	s.conn.client.password, s.conn.client.expires = id.Password, s.expires
 	return nil
 }
 

@@ -75,7 +75,10 @@ func (c *conn) write() {
 				r.late.write(out)
 			}
 		}
-		err := c.send(out, turn[0])
+		err := c.checkFetches(turn)
+		if err == nil {
+			err = c.send(out, turn[0])
+		}
 		out.reset()
 		now := time.Now()
 		for _, r := range turn {

@@ -91,6 +91,7 @@ type proven struct {
 	client     Principal
 	sessionKey types.EncryptionKey
 	auth       types.Authenticator
+	expires    time.Time // from when the ticket is refused
 }
 
 // verify checks an AP-REQ as in RFC 4120, section 3.2.3. With an error, the client is
@@ -101,6 +102,7 @@ func (a *Acceptor) verify(request messages.APReq) (p proven, err error) {
 		return p, err
 	}
 	p.client, p.sessionKey = principalOf(t.CName.NameString, t.CRealm), t.Key
+	p.expires = t.EndTime.Add(a.skew)
 	now := a.now()
 	if err := a.checkTicket(t, now); err != nil {
 		return p, err

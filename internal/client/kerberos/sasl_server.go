@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/jcmturner/gofork/encoding/asn1"
 	"github.com/jcmturner/gokrb5/v8/asn1tools"
@@ -34,6 +35,7 @@ type ServerSASL struct {
 	next     func(response []byte) ([]byte, error) // nil once the exchange has ended
 	wrapper  *wrapper
 	client   Principal
+	expires  time.Time
 	authzID  string
 	done     bool
 }
@@ -73,6 +75,9 @@ func (s *ServerSASL) Done() bool { return s.done }
 // when Done is true.
 func (s *ServerSASL) Client() Principal { return s.client }
 
+// Expires is the end of the ticket, with the clock skew that is tolerated. It is set when Done is true.
+func (s *ServerSASL) Expires() time.Time { return s.expires }
+
 // CheckAuthorizationID fails if the client has asked to act as somebody else (RFC 4752,
 // section 3.2). The protocol decides whether it is then refused, or goes on as itself.
 func (s *ServerSASL) CheckAuthorizationID() error {
@@ -97,6 +102,7 @@ func (s *ServerSASL) accept(token []byte) ([]byte, error) {
 	if s.client = p.client; err != nil {
 		return nil, err
 	}
+	s.expires = p.expires
 	checksum := p.auth.Cksum
 	if checksum.CksumType != chksumtype.GSSAPI || len(checksum.Checksum) < 24 {
 		return nil, errors.New("the authenticator has no GSS-API checksum")

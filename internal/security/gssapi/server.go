@@ -52,5 +52,8 @@ func (e *ServerExchange) Step(response []byte) (challenge []byte, done bool, err
 // It is authenticated only once Step has reported done.
 func (e *ServerExchange) Client() string { return e.sasl.Client().String() }
 
+// Expires is from when the authenticated client's ticket is refused.
+func (e *ServerExchange) Expires() time.Time { return e.sasl.Expires() }
+
 // CheckAuthorizationID fails if the authenticated client has asked to act as somebody else.
 func (e *ServerExchange) CheckAuthorizationID() error { return e.sasl.CheckAuthorizationID() }

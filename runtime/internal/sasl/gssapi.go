@@ -67,11 +67,11 @@ func (e *kerberosExchange) Step(_ context.Context, message []byte) ([]byte, bool
 	return reply, done && err == nil, err
 }
 
-// Identity has no expiry: as in Kafka, a session may outlast its ticket.
+// Identity expires with the ticket, unlike in Kafka: a principal that the KDC has removed would stay connected for ever.
 func (e *kerberosExchange) Identity() Identity {
 	switch {
 	case e.user != "":
-		id := Identity{Principal: security.User(e.user)}
+		id := Identity{Principal: security.User(e.user), Expires: e.gss.Expires()}
 		// As in Kafka the client goes on as itself: kafka-python, for one, sends the service's name.
 		if err := e.gss.CheckAuthorizationID(); err != nil {
 			id.Remark = err.Error()

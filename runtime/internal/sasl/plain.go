@@ -35,10 +35,11 @@ func (m *plain) Start() Exchange { return &plainExchange{plain: m} }
 
 type plainExchange struct {
 	*plain
-	user string
+	user     string
+	password *Password
 }
 
-func (e *plainExchange) Identity() Identity { return identityOf(e.user) }
+func (e *plainExchange) Identity() Identity { return identityOf(e.user, e.password) }
 
 // Step reads "[AUTHORIZATION ID] NUL USER NUL PASSWORD".
 func (e *plainExchange) Step(ctx context.Context, message []byte) ([]byte, bool, error) {
@@ -49,8 +50,10 @@ func (e *plainExchange) Step(ctx context.Context, message []byte) ([]byte, bool,
 	if e.user = fields[1]; fields[0] != "" && fields[0] != e.user {
 		return nil, false, errOtherIdentity
 	}
-	if err := e.users.check(ctx, e.user, fields[2], e.static); err != nil {
+	password, err := e.users.check(ctx, e.user, fields[2], e.static)
+	if err != nil {
 		return nil, false, err
 	}
+	e.password = password
 	return []byte{}, true, nil
 }

@@ -32,4 +32,5 @@ type Identity struct {
 	Principal security.Principal
 	Expires   time.Time // of the credential; zero if it has no end
 	Token     string    // the id of the delegation token that stands for Principal, if any
+	Password  *Password // nil unless it is a stored user
 }

@@ -41,21 +41,22 @@ type scramExchange struct {
 	serverFirst string // "" until it is sent
 	verifier    controller.Credential
 	known       bool
-	owner       Identity // of a delegation token, once that is found
+	password    *Password // once it is proven
+	owner       Identity  // of a delegation token, once that is found
 }
 
 func (e *scramExchange) Identity() Identity {
 	if e.first.token {
 		return e.owner
 	}
-	return identityOf(e.first.user)
+	return identityOf(e.first.user, e.password)
 }
 
-func identityOf(user string) Identity {
+func identityOf(user string, password *Password) Identity {
 	if user == "" {
 		return Identity{}
 	}
-	return Identity{Principal: security.User(user)}
+	return Identity{Principal: security.User(user), Password: password}
 }
 
 func (e *scramExchange) Step(ctx context.Context, message []byte) (reply []byte, done bool, err error) {
@@ -120,8 +121,10 @@ func (e *scramExchange) checkUser(proven bool) error {
 	case !proven:
 		return errWrongPassword
 	}
-	if now, _, err := e.users.verifier(e.SCRAM, e.first.user); err != nil || subtle.ConstantTimeCompare(now.StoredKey, e.verifier.StoredKey) != 1 {
+	image := e.users.image()
+	if now, _, err := e.users.verifierIn(image, e.SCRAM, e.first.user); err != nil || subtle.ConstantTimeCompare(now.StoredKey, e.verifier.StoredKey) != 1 {
 		return errors.New("the credential was changed or deleted during the login")
 	}
+	e.password = e.users.passwordIn(image, e.SCRAM, e.first.user)
 	return nil
 }

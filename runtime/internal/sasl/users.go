@@ -52,7 +52,8 @@ func (u *Users) Check(ctx context.Context, name, password string) error {
 	u.mu.Lock()
 	static := u.static
 	u.mu.Unlock()
-	return u.check(ctx, name, password, static...)
+	_, err := u.check(ctx, name, password, static...)
+	return err
 }
 
 func (u *Users) addStatic(users staticUsers) {
@@ -61,43 +62,51 @@ func (u *Users) addStatic(users staticUsers) {
 	u.static = append(u.static, users)
 }
 
-// check does the same work for a wrong password as for an unknown user.
-func (u *Users) check(ctx context.Context, name, password string, static ...staticUsers) error {
+// check does the same work for a wrong password as for an unknown user. It returns the
+// credential that matches, which is nil for a static user.
+func (u *Users) check(ctx context.Context, name, password string, static ...staticUsers) (*Password, error) {
 	if name == "" || password == "" {
-		return errors.New("empty user name or password")
+		return nil, errors.New("empty user name or password")
 	}
 	failure, digest := errUnknownUser, sha256.Sum256([]byte(password))
 	for _, users := range static {
 		want, known := users[name]
 		if subtle.ConstantTimeCompare(digest[:], want[:]) == 1 && known {
-			return nil
+			return nil, nil
 		} else if known {
 			failure = errWrongPassword
 		}
 	}
 	var candidates []candidate
+	image := u.image()
 	for _, kind := range SCRAMs {
-		verifier, known, err := u.verifier(kind, name)
+		verifier, known, err := u.verifierIn(image, kind, name)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		c := candidate{kind, verifier, known, string(mac(sha256.New, u.key, string(verifier.StoredKey)+string(digest[:])))}
 		if u.remembers(c) && known {
-			return nil
+			return u.passwordIn(image, kind, name), nil
 		} else if known {
 			failure = errWrongPassword
 		}
 		candidates = append(candidates, c)
 	}
-	return u.hashes.run(ctx, func() error {
+	var matched SCRAM
+	err := u.hashes.run(ctx, func() error {
 		for _, c := range candidates {
 			if u.remembers(c) || c.matches(password) { // another connection may have hashed it meanwhile
 				u.remember(c)
+				matched = c.kind
 				return nil
 			}
 		}
 		return failure
 	})
+	if err != nil {
+		return nil, err
+	}
+	return u.passwordIn(image, matched, name), nil
 }
 
 // candidate is a verifier that a password is tried against.
@@ -131,7 +140,10 @@ func (u *Users) remember(c candidate) {
 // verifier returns a user's verifier, or a decoy if there is none. The decoy is made
 // in both cases, so that both take as long.
 func (u *Users) verifier(kind SCRAM, name string) (verifier controller.Credential, known bool, err error) {
-	image := u.image()
+	return u.verifierIn(u.image(), kind, name)
+}
+
+func (u *Users) verifierIn(image *controller.Image, kind SCRAM, name string) (verifier controller.Credential, known bool, err error) {
 	if image == nil {
 		return verifier, false, ErrNoMetadata
 	}
