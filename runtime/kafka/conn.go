@@ -27,6 +27,7 @@ type conn struct {
 	authorizer *authorizer
 	socket     net.Conn
 	tls        *tlsStream // nil on a plaintext listener
+	untrack    func()     // of certs.Server.Track; nil before a handshake
 	in         *bufio.Reader
 	client     client // of the requests to come
 	step       int    // the largest frame so far: that much is believed at once
@@ -76,6 +77,11 @@ func newConn(s *Server, socket net.Conn, host string) *conn {
 func (c *conn) read() {
 	c.startSession()
 	defer c.session.close()
+	defer func() {
+		if c.untrack != nil {
+			c.untrack()
+		}
+	}()
 	err := c.requests()
 	if errors.Is(err, errDrained) {
 		c.finish()

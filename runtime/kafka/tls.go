@@ -51,6 +51,16 @@ func (c *conn) handshake() error {
 		return err
 	}
 	c.tls.established()
+	host := c.client.host
+	c.untrack, err = o.Certs.Track(c.tls.conn, func(why error) {
+		c.fail(net.ErrClosed)
+		c.server.o.Audit.Record(audit.Event{
+			Type: audit.Denial, Principal: principal, Host: host, Listener: o.Listener, Mechanism: "TLS", Detail: "closed the connection: " + why.Error(),
+		})
+	})
+	if err != nil {
+		return errHandshake // the client's next attempt is reported
+	}
 	if principal != security.Anonymous {
 		c.client.principal = string(principal)
 		c.server.o.Audit.Record(audit.Event{Type: audit.Login, OK: true, Principal: principal, Host: c.client.host, Listener: o.Listener, Mechanism: "TLS"})

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"crypto/tls"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -48,7 +47,7 @@ type meeting struct {
 
 // meet starts what joins this node to others. It comes before any actor is
 // spawned, as the transport gives the system its address.
-func (m *membership) meet(system *actor.ActorSystem, clusterTLS func(config.Cluster) (*tls.Config, error)) (*meeting, error) {
+func (m *membership) meet(system *actor.ActorSystem, secure func(*transport.NATS) error) (*meeting, error) {
 	c := m.env.Config.Cluster
 	was, err := broker.ClusterOf(m.env.store)
 	if err != nil { // the others may have what it takes to mend that
@@ -63,7 +62,7 @@ func (m *membership) meet(system *actor.ActorSystem, clusterTLS func(config.Clus
 	o.Registered, o.Copy = m.registeredIncarnation, broker.IsCopy(m.env.store)
 	o.Rehearsal = m.rehearsal
 	o.Addresses, o.Remember, o.Removed = readAddresses(m.env.Config), m.saveAddresses, m.removed
-	if o.TLS, err = clusterTLS(c); err != nil {
+	if err := secure(&o.NATS); err != nil {
 		return nil, err
 	}
 	switch {
@@ -121,24 +120,27 @@ func (m *membership) registeredIncarnation(node int32) uint64 {
 	return member.Incarnation
 }
 
-// clusterTLS is how this node proves itself to others and they to it.
-func (sec *nodeSecurity) clusterTLS(c config.Cluster) (*tls.Config, error) {
+// clusterTLS sets how this node proves itself to others and they to it.
+func (sec *nodeSecurity) clusterTLS(o *transport.NATS) error {
+	c := sec.config.Cluster
 	if c.KeystoreOf != "" {
 		peers, between, err := peerTLS(sec.config)
 		if err == nil {
 			sec.certs.Add("cluster", peers)
+			o.TLS, o.Recheck = between, peers.Recheck()
 		}
-		return between, err
+		return err
 	}
 	if c.CertFile == "" {
-		return nil, nil
+		return nil
 	}
 	cluster, err := certs.NewCluster(c.CertFile, c.CertKeyFile, c.CAFile, c.CRLFile)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	sec.certs.Add("cluster", cluster)
-	return cluster.Config(peerAddresses(c)), nil
+	o.TLS, o.Recheck = cluster.Config(peerAddresses(c)), cluster.Recheck()
+	return nil
 }
 
 // clusterKey reads the secret that the nodes share. A file that others can read

@@ -35,6 +35,7 @@ var directBackoff = backoff.Policy{Min: time.Second, Max: time.Minute}
 type directConn struct {
 	frames *queue[wirebuf.Vector]
 	abort  context.CancelCauseFunc
+	conn   net.Conn
 
 	// The peer's position in the lane, and since when; under Transport.mu.
 	read  uint64
@@ -92,7 +93,7 @@ func (t *Transport) sendDirect(p *peer) error {
 	if err != nil {
 		return err
 	}
-	c := &directConn{frames: newQueue[wirebuf.Vector](), abort: abort, since: t.now()}
+	c := &directConn{frames: newQueue[wirebuf.Vector](), abort: abort, conn: sender.Conn(), since: t.now()}
 	p.direct.Store(c)
 	context.AfterFunc(ctx, task.Guard(t.crashed, func() {
 		p.direct.CompareAndSwap(c, nil)

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"strconv"
@@ -45,6 +46,9 @@ type NATS struct {
 	// TLS is how this node's server proves itself to others and they to it (see
 	// MutualTLS), or how URL is spoken to.
 	TLS *tls.Config
+	// Recheck says why the certificates of an open connection to another node are no longer
+	// trusted, which closes it. It is asked every second, and may be nil.
+	Recheck func(sent []*x509.Certificate) error
 
 	// Previous is set during a rolling restart that changes Key or turns TLS on.
 	Previous *Previous

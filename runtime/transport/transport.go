@@ -202,6 +202,7 @@ func start(o Options, open func(o Options, t *Transport, arrive arrival) (carrie
 		t.end()
 		return nil, fmt.Errorf("transport: %w", err)
 	}
+	t.startRechecks()
 	for l := range Lane(lanes) {
 		t.keep(func() { t.write(l) })
 	}

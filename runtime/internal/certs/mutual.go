@@ -68,7 +68,7 @@ func (m mutual) config(template *tls.Config, a Addresses) *tls.Config {
 			return trust.Host(chains, state.ServerName) // no certificate is for an empty one
 		})
 	case m.trust != nil:
-		m.trust.accept = sameCAs
+		m.trust.accept = onlyAmong(m.trust.current.Load().certificates)
 	}
 	return c
 }
@@ -112,11 +112,17 @@ func (m mutual) checkOwn() error {
 	return nil
 }
 
-func sameCAs(old, next *content) error {
-	if !slices.EqualFunc(old.certificates, next.certificates, (*x509.Certificate).Equal) {
-		return errors.New("a change of the CAs between nodes takes a restart, unless the nodes know each other by host names")
+// onlyAmong refuses a truststore with a CA that crypto/tls does not know. One may be taken out,
+// since the verifier uses the current ones.
+func onlyAmong(known []*x509.Certificate) func(old, next *content) error {
+	return func(_, next *content) error {
+		for _, ca := range next.certificates {
+			if !slices.ContainsFunc(known, ca.Equal) {
+				return errors.New("a new CA between nodes takes a restart, unless the nodes know each other by host names")
+			}
+		}
+		return nil
 	}
-	return nil
 }
 
 // also runs the checks that are not nil, until one fails.

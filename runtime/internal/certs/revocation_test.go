@@ -4,6 +4,7 @@ import (
 	"crypto"
 	"crypto/rand"
 	"crypto/sha256"
+	"crypto/x509"
 	"encoding/asn1"
 	"encoding/pem"
 	"errors"
@@ -106,4 +107,30 @@ func TestARevokedNodeIsRefusedInBothDirections(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestANodesOpenConnectionIsRefusedOnceItIsRevokedOrItsCAIsRemoved(t *testing.T) {
+	ca, former := certstest.NewCA(t), certstest.NewCA(t)
+	own, kept, stolen, old := ca.Issue("n1"), ca.Issue("n2"), ca.Issue("n3"), former.Issue("n4")
+	cas, lists := file(t, slices.Concat(ca.CertPEM, former.CertPEM)), file(t, slices.Concat(ca.CRL(), former.CRL()))
+	c, err := NewCluster(own.Keystore, own.Keystore, cas, lists)
+	check(t, err)
+	c.Config(Addresses{}) // by IP addresses, where no CA can be added
+	w := NewWatcher(slog.New(slog.DiscardHandler))
+	defer w.Close()
+	w.Add("cluster", c)
+	recheck := c.Recheck()
+	wantTrusted := func(want ...bool) {
+		t.Helper()
+		for i, peer := range []certstest.Cert{kept, stolen, old} {
+			if err := recheck([]*x509.Certificate{peer.TLS.Leaf}); (err == nil) != want[i] {
+				t.Errorf("%s: got %v, want trusted: %t", peer.TLS.Leaf.Subject, err, want[i])
+			}
+		}
+	}
+	wantTrusted(true, true, true)
+	check(t, errors.Join(os.WriteFile(lists, slices.Concat(ca.CRL(stolen), former.CRL()), 0o600), w.ReloadFile(lists)))
+	wantTrusted(true, false, true)
+	check(t, errors.Join(os.WriteFile(cas, ca.CertPEM, 0o600), w.ReloadFile(cas)))
+	wantTrusted(true, false, false)
 }

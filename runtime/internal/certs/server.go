@@ -18,8 +18,9 @@ type Server struct {
 	rules    rules
 	warnings []string // for the log
 
-	mu     sync.Mutex
-	failed map[Reason]int64
+	mu      sync.Mutex
+	failed  map[Reason]int64
+	clients map[*client]bool // see Track
 }
 
 // NewServer checks the ssl.* configs of a listener and loads its stores. Errors name the
@@ -30,6 +31,7 @@ func NewServer(p security.Props, protocol security.Protocol) (*Server, error) {
 		// long-lived. Small first records would only add overhead to whole responses.
 		template: &tls.Config{SessionTicketsDisabled: true, DynamicRecordSizingDisabled: true},
 		failed:   map[Reason]int64{},
+		clients:  map[*client]bool{},
 	}
 	for _, step := range []func(security.Props) error{checkJavaSettings, s.setVersions, s.setCipherSuites, s.setRules, s.loadKeystore} {
 		if err := step(p); err != nil {

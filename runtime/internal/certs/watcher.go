@@ -17,12 +17,14 @@ const pollInterval = time.Second
 // Endpoint is a Server or a Cluster.
 type Endpoint interface {
 	stores() []*store
+	anchors() anchors
+	closeUntrusted(*slog.Logger)
 	// failures counts failed handshakes by reason.
 	failures() map[Reason]int64
 }
 
 // Watcher reloads the certificates of a node's endpoints when their files change.
-// Connections that are open keep what they have negotiated.
+// Open connections stay, unless the new CAs or revocation lists refuse their certificates.
 type Watcher struct {
 	log  *slog.Logger
 	stop chan struct{}
@@ -37,6 +39,13 @@ type watched struct {
 	Endpoint
 	name string
 	log  *slog.Logger
+}
+
+// enforce applies a reload of the CAs or the revocation lists to the open connections.
+func (e watched) enforce(before anchors) {
+	if e.anchors() != before {
+		e.closeUntrusted(e.log)
+	}
 }
 
 // NewWatcher returns a watcher that costs nothing until something is added.
@@ -78,6 +87,7 @@ func (w *Watcher) ReloadFile(path string) (err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, e := range w.endpoints {
+		before := e.anchors()
 		for _, s := range e.stores() {
 			if !slices.Contains(s.source.paths, path) {
 				continue
@@ -86,6 +96,7 @@ func (w *Watcher) ReloadFile(path string) (err error) {
 				err = fmt.Errorf("%s keeps its previous %s: %w", e.name, s.kind, s.source.wrap(s.err))
 			}
 		}
+		e.enforce(before)
 	}
 	return err
 }
@@ -101,10 +112,12 @@ func (w *Watcher) refresh(now bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, e := range w.endpoints {
+		before := e.anchors()
 		for _, s := range e.stores() {
 			s.refresh(now, e.log)
 			s.warnOfExpiry(time.Now(), e.log)
 		}
+		e.enforce(before)
 	}
 }
 

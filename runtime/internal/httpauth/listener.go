@@ -60,6 +60,7 @@ type conn struct {
 	started sync.Once
 	in      io.Reader // nil if the start failed
 	tls     atomic.Pointer[tls.Conn]
+	untrack atomic.Pointer[func()] // of certs.Server.Track
 }
 
 const (
@@ -104,6 +105,16 @@ func (c *conn) start() {
 	if err != nil {
 		return
 	}
+	untrack, err := g.TLS.Track(secure, func(why error) {
+		_ = c.Conn.Close() // the socket, since closing TLS may wait for the client
+		g.Audit.Record(audit.Event{
+			Type: audit.Denial, Principal: principal, Host: login.Host, Listener: Listener, Mechanism: "TLS", Detail: "closed the connection: " + why.Error(),
+		})
+	})
+	if err != nil {
+		return
+	}
+	c.untrack.Store(&untrack)
 	if principal != security.Anonymous {
 		c.peer.certified = principal
 		g.Audit.Record(login)
@@ -124,6 +135,9 @@ func (c *conn) Write(b []byte) (int, error) { return c.stream().Write(b) }
 
 func (c *conn) Close() error {
 	defer c.open.remove(c)
+	if untrack := c.untrack.Load(); untrack != nil {
+		(*untrack)()
+	}
 	return c.stream().Close()
 }
 

@@ -6,8 +6,10 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
+	"maps"
 	"net"
 	"reflect"
+	"slices"
 	"sync"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -29,7 +31,7 @@ type Acceptor struct {
 	Owner   task.Owner
 
 	mu      sync.Mutex
-	sockets map[net.Conn]struct{}
+	sockets map[net.Conn]net.Conn // to itself, or to TLS over it
 	closed  bool
 	readers sync.WaitGroup
 }
@@ -98,9 +100,9 @@ func (a *Acceptor) serve(conn net.Conn) {
 		return
 	}
 	if a.sockets == nil {
-		a.sockets = map[net.Conn]struct{}{}
+		a.sockets = map[net.Conn]net.Conn{}
 	}
-	a.sockets[socket] = struct{}{}
+	a.sockets[socket] = conn
 	a.readers.Go(task.Guard(a.Owner, func() {
 		defer a.drop(socket)
 		if err := a.read(conn); errors.Is(err, ErrProtocol) {
@@ -128,6 +130,13 @@ func (a *Acceptor) drop(socket net.Conn) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	delete(a.sockets, socket)
+}
+
+// Conns returns the open connections.
+func (a *Acceptor) Conns() []net.Conn {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.Collect(maps.Values(a.sockets))
 }
 
 // Close ends all connections, and returns when nothing more is delivered.

@@ -124,6 +124,9 @@ func (s *Sender) login(to Target) error {
 	}
 }
 
+// Conn is the connection of s, for a look at its TLS.
+func (s *Sender) Conn() net.Conn { return s.conn }
+
 // Write publishes frames, with one writev where there is no TLS, and releases them.
 func (s *Sender) Write(frames []wirebuf.Vector) error {
 	s.lines, s.vector = s.lines[:0], s.vector[:0]
