@@ -54,6 +54,9 @@ func withNodeFlags(cmd *cobra.Command, standard map[string]string, names ...stri
 		switch {
 		case usual == "true" || usual == "false":
 			cmd.Flags().Bool(name, usual == "true", meaning)
+		case name == "http-trust-owner":
+			cmd.Flags().String(name, usual, meaning)
+			cmd.Flags().Lookup(name).NoOptDefVal = "true"
 		case name == "disk":
 			cmd.Flags().StringArray(name, nil, meaning)
 			cmd.Flags().Lookup(name).DefValue = usual

@@ -60,7 +60,8 @@ func (s *Server) checked(to route) http.HandlerFunc {
 			s.deny(w, r, refused)
 			return
 		}
-		out, finished := &response{ResponseWriter: w, server: s, route: to, caller: caller, forNode: peerhttp.ForOwnUse(r)}, false
+		forNode := caller.Via != "" && peerhttp.ForOwnUse(r) // any client can send that header
+		out, finished := &response{ResponseWriter: s.whileLoggedIn(w, r, to), server: s, route: to, caller: caller, forNode: forNode}, false
 		if to.role == httpauth.Admin && to.pattern != tapPoll {
 			if r.Method != http.MethodGet {
 				guard.Audit.Record(out.event(to.pattern, true).AsIntent())

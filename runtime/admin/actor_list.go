@@ -43,6 +43,7 @@ type actorCache struct {
 type actorView struct {
 	root       ActorNode
 	tree       *actortree.Tree
+	actors     int
 	allowChaos bool
 }
 
@@ -52,7 +53,13 @@ func (c *actorCache) get(n Actors, details detailer) *actorView {
 	if time.Now().Before(c.expires) {
 		return c.view
 	}
-	view := &actorView{root: n.ActorTree(), allowChaos: details.Details().AllowChaos}
+	c.view = newActorView(n.ActorTree(), details.Details().AllowChaos)
+	c.expires = time.Now().Add(max(actorsMinAge, time.Duration(c.view.actors)*actorsAgeEach))
+	return c.view
+}
+
+func newActorView(root ActorNode, allowChaos bool) *actorView {
+	view := &actorView{root: root, allowChaos: allowChaos}
 	var rows []actortree.ActorRow
 	view.root.Walk(func(a ActorNode, depth int) {
 		if depth > 0 {
@@ -62,8 +69,7 @@ func (c *actorCache) get(n Actors, details detailer) *actorView {
 			})
 		}
 	})
-	view.tree = actortree.New(rows)
-	c.view, c.expires = view, time.Now().Add(max(actorsMinAge, time.Duration(len(rows))*actorsAgeEach))
+	view.tree, view.actors = actortree.New(rows), len(rows)
 	return view
 }
 
@@ -93,6 +99,9 @@ func (s *Server) actorList(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	view := s.actorCache.get(s.node.Actors, s.node.Reporter)
+	if filter := namesFor(w); filter != nil { // before the search, which would confirm a guess
+		view = newActorView(view.root.visible(filter), view.allowChaos)
+	}
 	open := q["open"]
 	if open == nil {
 		open = view.tree.FirstOpen(q.Get("path"))

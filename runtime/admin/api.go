@@ -22,7 +22,7 @@ func (s *Server) snapshot() Status {
 }
 
 func (s *Server) status(w http.ResponseWriter, _ *http.Request) {
-	answer(w, http.StatusOK, s.snapshot())
+	answer(w, http.StatusOK, s.snapshot().visible(namesFor(w)))
 }
 
 func (s *Server) topologies(w http.ResponseWriter, _ *http.Request) {
@@ -108,12 +108,16 @@ func (s *Server) reload(ctx context.Context, n named) (Outcome, error) {
 }
 
 func (s *Server) actors(w http.ResponseWriter, _ *http.Request) {
-	answer(w, http.StatusOK, s.node.Actors.ActorTree())
+	answer(w, http.StatusOK, s.node.Actors.ActorTree().visible(namesFor(w)))
 }
 
 func (s *Server) actor(w http.ResponseWriter, r *http.Request) {
-	n, err := s.node.Actors.InspectActor(r.URL.Query().Get("path"))
-	conclude(w, n, err)
+	path, filter := r.URL.Query().Get("path"), namesFor(w)
+	n, err := s.node.Actors.InspectActor(path)
+	if filter.HidesActor(path) {
+		err = fmt.Errorf("%w: actor %s", ErrNotFound, path)
+	}
+	conclude(w, n.visible(filter), err)
 }
 
 func disturb(do func(path string) error) http.HandlerFunc {
@@ -169,6 +173,9 @@ func refuseBody(w http.ResponseWriter, err error) {
 
 func answer(w http.ResponseWriter, code int, v any) {
 	text, err := json.Marshal(withBrokerIDs(w, v))
+	if _, refusal := v.(Problem); err == nil && !refusal { // it names what the caller has asked for
+		text, err = namesFor(w).JSON(text)
+	}
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return

@@ -25,7 +25,7 @@ func (p *brokerProbe) serve(w http.ResponseWriter, _ *http.Request) {
 		if callerOf(w).Role < httpauth.Reader { // the reason names topics and servers
 			err = errors.New("not ready; log in with the reader role to see why")
 		}
-		refuse(w, http.StatusServiceUnavailable, err)
+		refuse(w, http.StatusServiceUnavailable, errors.New(namesFor(w).Text(err.Error())))
 		return
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")

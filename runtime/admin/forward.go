@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -75,11 +76,36 @@ func forward(closing context.Context, w http.ResponseWriter, r *http.Request, to
 	}
 	defer func() { _ = answer.Body.Close() }()
 	answer.Header.Del("Connection")
+	if err := hideNames(w, answer); err != nil {
+		conclude(w, nil, fmt.Errorf("read the answer of %s: %w", to, err))
+		return
+	}
 	maps.Copy(w.Header(), answer.Header)
 	w.WriteHeader(answer.StatusCode)
 	if _, err := io.Copy(deadlineWriter{w}, answer.Body); err != nil {
 		panic(http.ErrAbortHandler) // the client must not take a part for the whole
 	}
+}
+
+// filteredMax bounds a relayed answer from which names are removed.
+const filteredMax = 64 << 20
+
+// hideNames filters an answer for the caller of w: an edge host knows no ACLs.
+func hideNames(w http.ResponseWriter, answer *http.Response) error {
+	filter := namesFor(w)
+	if filter == nil || answer.StatusCode != http.StatusOK || answer.Header.Get("Content-Type") != "application/json" {
+		return nil
+	}
+	text, err := io.ReadAll(io.LimitReader(answer.Body, filteredMax)) // one that is cut off is no JSON
+	if err == nil {
+		text, err = filter.JSON(text)
+	}
+	answer.Header.Del("Content-Length")
+	answer.Body = struct {
+		io.Reader
+		io.Closer
+	}{bytes.NewReader(text), answer.Body}
+	return err
 }
 
 // deadlineWriter cuts off a client that stops reading.

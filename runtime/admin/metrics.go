@@ -28,8 +28,16 @@ func (s *Server) metrics() http.Handler {
 		s.chaos, s.fleet(), linkAPI{s},
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	return promhttp.HandlerFor(r, promhttp.HandlerOpts{
-		ErrorLog: slog.NewLogLogger(s.o.Log.Handler(), slog.LevelWarn), ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: scrapesMax,
+	options := promhttp.HandlerOpts{ErrorLog: slog.NewLogLogger(s.o.Log.Handler(), slog.LevelWarn), ErrorHandling: promhttp.ContinueOnError}
+	scrapes := make(chan struct{}, scrapesMax)
+	return http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+		select {
+		case scrapes <- struct{}{}:
+			defer func() { <-scrapes }()
+			promhttp.HandlerFor(namesFor(w).Gatherer(r, otherTopics), options).ServeHTTP(w, request)
+		default:
+			http.Error(w, "too many scrapes at once; try again later", http.StatusServiceUnavailable)
+		}
 	})
 }
 

@@ -15,8 +15,8 @@ import (
 var (
 	// noACL is for what no Kafka request does.
 	noACL = needs{{note: "none"}}
-	// monitoring is for what a Kafka broker tells by JMX, to which ACLs do not apply either.
-	monitoring = needs{{note: "none; it may name any topic or group"}}
+	// monitoring is for statistics and health; see visible.go.
+	monitoring = needs{{note: "none; a reader's answer names only the topics and groups that the caller may describe"}}
 )
 
 const leftOut = "others are left out"

@@ -68,6 +68,10 @@ func (h tapHandlers) events(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	page, err := h.hub.Read(r.Context(), query.Get("id"), cursor, wait)
+	if denied := authorize(w, r); denied != nil { // an ACL may have been removed during the wait
+		conclude(w, nil, denied)
+		return
+	}
 	concludeTap(w, page, err)
 }
 

@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"path/filepath"
+	"strconv"
 	"strings"
 )
 
@@ -12,8 +13,22 @@ type HTTPAccess struct {
 	TLS bool
 	// Admins and Readers are principals, such as "User:alice".
 	Admins, Readers []string
-	// DistrustOwner gives local programs of the node's user and of root no special rights.
-	DistrustOwner bool
+	// TrustOwner says whether local programs of the node's user and of root are admins over
+	// loopback. With nil they are, unless the node has users.
+	TrustOwner *bool
+}
+
+func trustOwner(n *Node, v string) error {
+	n.HTTPAccess.TrustOwner = nil
+	if v == "auto" {
+		return nil
+	}
+	trust, err := strconv.ParseBool(v)
+	if err != nil {
+		return fmt.Errorf("%q is not auto, true or false", v)
+	}
+	n.HTTPAccess.TrustOwner = &trust
+	return nil
 }
 
 // Audit says where the audit log goes. See docs/secure/audit.md.

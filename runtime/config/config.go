@@ -110,7 +110,7 @@ var settings = []setting{
 	{"http-tls", "false", "serve the admin API over HTTPS, with the node's certificate", truth(func(n *Node) *bool { return &n.HTTPAccess.TLS })},
 	{"http-admins", "", "principals that may change the node over the admin API, besides super.users: \"User:alice;User:bob\"", principals(func(n *Node) *[]string { return &n.HTTPAccess.Admins })},
 	{"http-readers", "", "principals that may read status and metrics; User:* is everyone who logs in, User:ANONYMOUS everyone", principals(func(n *Node) *[]string { return &n.HTTPAccess.Readers })},
-	{"http-trust-owner", "true", "let local programs of the node's user and of root use the admin API over loopback without logging in; turn it off behind a local proxy", negated(func(n *Node) *bool { return &n.HTTPAccess.DistrustOwner })},
+	{"http-trust-owner", "auto", "make local programs of the node's user and of root, and the clients of their port forwards, admins over loopback without a login: true, false, or auto, which is true only without users", trustOwner},
 	{"audit-log", "", "file of the audit log, stderr, or off; empty: audit/audit.log in the data directory if there is authentication or an authorizer", text(func(n *Node) *string { return &n.Audit.Log })},
 	{"audit-log-size", "256MiB", "disk space for the audit log and its rotated files", auditLogSize},
 	{"kafka", "", "HOST:PORT to listen on for Kafka clients (port 0: any free one); SASL_SSL://HOST:PORT for a secured listener; inside=HOST:PORT,outside=HOST:PORT for several; empty: no listener",

@@ -3,7 +3,6 @@ package daemon_test
 import (
 	"bytes"
 	"os"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -40,9 +39,7 @@ func TestAccessRoutesNeedTheRoleAndTheACLAndAreAudited(t *testing.T) {
 	n.call("ops", "users", "", 200, `"bob".*"role":"reader".*"carol","mechanisms":\["SCRAM-SHA-256","SCRAM-SHA-512"\],"superUser":false.*"root".*"role":"admin","superUser":true`)
 	n.call("ops", "user/password", `{"name":"bob","password":"another secret"}`, 200, ``)
 	n.call("bob:another secret", "groups", "", 200, ``)
-	if runtime.GOOS == "linux" { // elsewhere the node cannot tell its owner over TCP
-		n.call("", "user/password", `{"name":"root","password":"first"}`, 200, ``)
-	}
+	n.call("", "user/password", `{"name":"root","password":"first"}`, 401, `log in`)
 	n.call("ops", "user/delete", `{"name":"carol"}`, 200, ``)
 	n.call("ops", "users?q=carol", "", 200, `"total":0`)
 	n.call("ops", "acl/delete", rule, 200, ``)
@@ -66,7 +63,7 @@ func TestAccessRoutesNeedTheRoleAndTheACLAndAreAudited(t *testing.T) {
 
 func TestAccessAnAnonymousAdminCannotTakeOverAUserWithARole(t *testing.T) {
 	n := groupsStart(t, func(o *daemon.Options) {
-		o.Config.HTTPAccess.Admins, o.Config.HTTPAccess.DistrustOwner = []string{"User:ANONYMOUS"}, true
+		o.Config.HTTPAccess.Admins, o.Config.HTTPAccess.TrustOwner = []string{"User:ANONYMOUS"}, new(false)
 		o.Config.Kafka.Configs, o.Config.Audit.Log = nil, "off"
 	})
 	n.call("", "user/password", `{"name":"bob","password":"mine"}`, 403, `has a role in the admin API`)

@@ -29,7 +29,7 @@ const idleAgent = "a.channels = c\na.channels.c.type = memory\na.sinks = k\na.si
 func securedAgent(t *testing.T, ca *certstest.CA) daemon.Options {
 	o := options(t)
 	o.Ephemeral, o.Config.HTTP, o.Config.Kafka.Configs = true, "127.0.0.1:0", ca.Configs()
-	o.Config.HTTPAccess = config.HTTPAccess{TLS: true, Readers: []string{"User:CN=bob"}, DistrustOwner: true}
+	o.Config.HTTPAccess = config.HTTPAccess{TLS: true, Readers: []string{"User:CN=bob"}, TrustOwner: new(false)}
 	for name, value := range map[string]string{
 		"ssl.client.auth": "required", "super.users": "User:alice;User:ANONYMOUS", "sasl.enabled.mechanisms": "PLAIN",
 		"listener.name.http.plain.sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="right";`,

@@ -160,7 +160,7 @@ a.sinks.k.channel = c
 func startOpenAPINode(t *testing.T) (*openAPIClient, string) {
 	o := options(t)
 	o.Config.HTTP, o.Config.Kafka.Listen, o.Config.Kafka.OffsetsPartitions = "127.0.0.1:0", "127.0.0.1:0", 1
-	o.Config.HTTPAccess = config.HTTPAccess{Readers: []string{"User:bob"}, DistrustOwner: true}
+	o.Config.HTTPAccess = config.HTTPAccess{Readers: []string{"User:bob"}, TrustOwner: new(false)}
 	o.Config.Kafka.Configs = map[string]string{
 		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:alice;User:ANONYMOUS", "sasl.enabled.mechanisms": "PLAIN",
 		"listener.name.http.plain.sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="right" user_bob="right";`,

@@ -66,7 +66,7 @@ func (c topicsCaller) expect(path, body string, status int, pattern string) stri
 func topicsSecured(t *testing.T, acls bool) daemon.Options {
 	o := options(t)
 	o.Config.HTTP, o.Config.Kafka.Listen = "127.0.0.1:0", "SASL_PLAINTEXT=127.0.0.1:0"
-	o.Config.HTTPAccess = config.HTTPAccess{Readers: []string{"User:ANONYMOUS"}, Admins: []string{"User:ann"}, DistrustOwner: true}
+	o.Config.HTTPAccess = config.HTTPAccess{Readers: []string{"User:ANONYMOUS"}, Admins: []string{"User:ann"}, TrustOwner: new(false)}
 	o.Config.Kafka.Configs = map[string]string{
 		"super.users": "User:root", "sasl.enabled.mechanisms": "PLAIN",
 		"listener.name.sasl_plaintext.plain.sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required ` +

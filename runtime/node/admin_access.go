@@ -40,7 +40,7 @@ func newGuard(c config.Node, users sasl.Node) (*httpauth.Guard, error) {
 	if err != nil {
 		return nil, err
 	}
-	g := &httpauth.Guard{Required: hasUsers(c), Roles: named.roles, DistrustOwner: c.HTTPAccess.DistrustOwner, FailureDelay: failureDelay}
+	g := &httpauth.Guard{Required: hasUsers(c), Roles: named.roles, TrustOwner: c.HTTPAccess.TrustOwner, FailureDelay: failureDelay}
 	if c.HTTPAccess.TLS {
 		if g.TLS, err = certs.NewServer(httpTLSProps(c.Kafka), security.SSL); err != nil {
 			return nil, fmt.Errorf("--http-tls: %w", err)
@@ -144,6 +144,7 @@ func (sec *nodeSecurity) secureAdminAPI() (err error) {
 	if sec.access, err = newGuard(sec.config, sec.sasl); err != nil {
 		return err
 	}
+	sec.access.StoresUsers = sec.storesUsers
 	if sec.access.TLS != nil {
 		sec.certs.Add(httpauth.Listener, sec.access.TLS)
 	}

@@ -3,6 +3,7 @@ package node
 import (
 	"log/slog"
 
+	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
@@ -23,15 +24,21 @@ type nodeSecurity struct {
 	sasl       sasl.Node
 	authorizer *acl.Authorizer // nil without authorizer.class.name
 	access     *httpauth.Guard
-	audit      *audit.Log // may be nil
+	audit      *audit.Log               // may be nil
+	metadata   func() *controller.Image // returns nil while the node has no broker
 }
 
 func newSecurity(c config.Node, log *slog.Logger, acls acl.Config, cluster *membership) *nodeSecurity {
-	sec := &nodeSecurity{config: c, log: log, certs: certs.NewWatcher(log), sasl: newSASL(cluster.currentMetadata, log)}
+	sec := &nodeSecurity{config: c, log: log, certs: certs.NewWatcher(log), sasl: newSASL(cluster.currentMetadata, log), metadata: cluster.metadata}
 	if acls.Enabled {
 		sec.authorizer = acl.New(acls, cluster.metadata)
 	}
 	return sec
+}
+
+func (sec *nodeSecurity) storesUsers() bool {
+	image := sec.metadata()
+	return image != nil && image.HasUsers()
 }
 
 // listenerTLS loads the certificates of l, and has them watched.

@@ -55,6 +55,11 @@ func run(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
+	// The tests look into secured nodes too over loopback. The manual's pages run without this variable.
+	if err := os.Setenv("SLUICE_HTTP_TRUST_OWNER", "true"); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
 	fmt.Println("faults available:", strings.Join(available(), ", "))
 	fmt.Println(replay())
 	return m.Run()

@@ -4,7 +4,7 @@
 # start_node [FLAG...]
 start_node() {
   sluice serve --data ./data "$@" &
-  sluice cluster health --wait 60s
+  sluice cluster health --server ./data --wait 60s
 }
 
 # start_cluster [FLAG...] starts n1 to n3, whose process ids are pid[1] to pid[3].

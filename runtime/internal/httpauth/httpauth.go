@@ -48,8 +48,11 @@ type Guard struct {
 	// Required says that the node has users: a caller without credentials is no reader.
 	Required bool
 	Roles    map[security.Principal]Role
-	// DistrustOwner ignores which local user a TCP connection belongs to.
-	DistrustOwner bool
+	// TrustOwner says whether a loopback connection of the node's user or of root is an admin.
+	// With nil it is only without users: it may be a port forward, whose clients have not logged in.
+	TrustOwner *bool
+	// StoresUsers, if set, reports whether the cluster has users, even if the node asks for no login.
+	StoresUsers func() bool
 	// TLS serves HTTPS, if set.
 	TLS *certs.Server
 	// Password and Token check Basic and Bearer credentials; nil refuses them all. Their
@@ -168,8 +171,15 @@ func (g *Guard) identify(r *http.Request, p *peer) (Caller, *Refusal) {
 	return c, nil
 }
 
+func (g *Guard) trustsOwner() bool {
+	if g.TrustOwner != nil {
+		return *g.TrustOwner
+	}
+	return !g.Required && (g.StoresUsers == nil || !g.StoresUsers())
+}
+
 func (g *Guard) isOwner(p *peer) bool {
-	if g.DistrustOwner {
+	if !g.trustsOwner() {
 		return false
 	}
 	uid, err := p.uid()
@@ -228,6 +238,25 @@ func (g *Guard) check(r *http.Request, p *peer, header string) (e audit.Event, e
 	return e, err
 }
 
+// Recheck refuses a request that Admit has passed, if its credentials were withdrawn since. It is
+// for answers that have waited, or that take long to send.
+func (g *Guard) Recheck(r *http.Request) *Refusal {
+	p, header := peerOf(r), r.Header.Get("Authorization")
+	if _, forwarded := ForwardedCaller(r); forwarded || p.trusted || !g.Required || header == "" {
+		return nil // the node that forwards a request checks it
+	}
+	valid := true
+	if token, isSession := strings.CutPrefix(header, sessionScheme); isSession {
+		header, valid = g.sessions.header(token)
+	}
+	if valid {
+		if _, err := g.check(withAuthorization(r, header), p, header); err == nil {
+			return nil
+		}
+	}
+	return refusal(http.StatusUnauthorized, "the login has ended during the request: log in again")
+}
+
 func (g *Guard) useTLS() string {
 	if g.TLS != nil {
 		return "use https://"
@@ -250,7 +279,9 @@ func (g *Guard) denied(c Caller, p *peer, need Role) *Refusal {
 		return refusal(http.StatusForbidden, "%s does not have the %s role: add it to the node's %s, or log in as another user", c.Principal, need, setting)
 	case g.Required:
 		return refusal(http.StatusUnauthorized, "this needs the %s role: log in (--command-config FILE, or curl -u NAME), or %s", need, socket)
-	case g.DistrustOwner:
+	case !g.trustsOwner() && g.TrustOwner == nil:
+		return refusal(http.StatusForbidden, "this needs the admin role, which loopback does not give in a cluster that has users: %s", socket)
+	case !g.trustsOwner():
 		return refusal(http.StatusForbidden, "this needs the admin role, and the node runs with --http-trust-owner=false: %s", socket)
 	case unknown != nil:
 		return refusal(http.StatusForbidden, "this needs the admin role, and %v: %s", unknown, socket)

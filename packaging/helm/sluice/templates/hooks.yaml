@@ -8,6 +8,9 @@
 {{- $steps = append $steps (dict "name" "users" "args" (list "kubernetes" "users" "/mnt" "--reserved=admin,pod-logs,prometheus") "volume" (dict "secret" (dict "secretName" . "defaultMode" 288))) }}
 {{- end }}
 {{- $acls := .Values.users.acls }}
+{{- if not .Values.insecure }}
+{{- $acls = append $acls "prometheus describe --topic * --group *" }}
+{{- end }}
 {{- if .Values.podLogs.enabled }}
 {{- $steps = append $steps (dict "name" "pod-logs" "args" (list "deploy" "--as=pod-logs-topic" "/mnt/topic.yaml") "volume" (dict "configMap" (dict "name" (printf "%s-pod-logs" $name)))) }}
 {{- if not .Values.insecure }}
