@@ -21,7 +21,7 @@ func TestAMaskedFileHidesTheHeadersOfSinksOnly(t *testing.T) {
 	for text, want := range map[string]string{
 		"a.sinks.k.headers.X-Key = x\\\n y":                         "a.sinks.k.headers.X-Key = ***\n ***",
 		"#a.sinks.k.headers.Cookie x":                               "#a.sinks.k.headers.Cookie ***",
-		"a.sinks.k.endpoint = http://h/write?p=x&db=logs":           "a.sinks.k.endpoint = http://h/write?p=***&db=logs",
+		"a.sinks.k.endpoint = http://h/write?p=x&db=logs":           "a.sinks.k.endpoint = http://h/***",
 		"key = x\na.sinks.k.headers.X-Key = ${key}":                 "key = ***\na.sinks.k.headers.X-Key = ***",
 		"a.sources.r.headers.f1.app = shop":                         "a.sources.r.headers.f1.app = shop",
 		"sinks:\n k:\n  headers:\n   X-Key: x\n  compression: gzip": "sinks:\n k:\n  headers:\n   ***\n  compression: gzip",

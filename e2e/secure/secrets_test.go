@@ -262,11 +262,11 @@ a.sources.exec.type = exec
 a.sources.exec.command = true -pCNRYcommand
 a.sources.exec.channels = curl
 a.sinks.url.type = http
-a.sinks.url.endpoint = http://user:CNRYurl@CLOSED/x?token=CNRYquery
+a.sinks.url.endpoint = http://user:CNRYurl@CLOSED/CNRYpath?token=CNRYquery
 a.sinks.path.type = http
 a.sinks.path.endpoint = http://CLOSED/${env:HOOK_TOKEN}/${sys:api.token}
 a.sinks.echo.type = http
-a.sinks.echo.endpoint = http://CNRYurlToken@ECHO/x?access_token=CNRYechoed
+a.sinks.echo.endpoint = http://CNRYurlToken@ECHO/hooks/CNRYechoedPath?access_token=CNRYechoed
 a.sinks.es.type = elasticsearch
 a.sinks.es.hostNames = http://ECHO
 a.sinks.es.apiKey = CNRYapiKey

@@ -9,13 +9,13 @@ func TestDescribeTakesBrokerConfigsThatKafkaDoesNotHave(t *testing.T) {
 	}
 }
 
-func TestEveryValueOfAQueryIsMasked(t *testing.T) {
+func TestThePathAndTheQueryOfAURLAreMasked(t *testing.T) {
 	for text, want := range map[string]string{
-		"endpoint = https://host/in?k=hunter2&x=a=b\nnext = 1": "endpoint = https://host/in?k=***&x=***\nnext = 1",
-		`endpoint=http\://host/?k\=hunter2`:                    `endpoint=http\://host/?k\=***`,
-		`{endpoint: 'http://host/?k=hunter2', regex: a?b=c}`:   `{endpoint: 'http://host/?k=***', regex: a?b=c}`,
+		"https://host/hunter2?k=hunter2&x=a=b\nnext = 1":     "https://host/***\nnext = 1",
+		`http\://host/?k\=hunter2`:                           `http\://host/***`,
+		`{endpoint: 'http://host/?k=hunter2', regex: a?b=c}`: `{endpoint: 'http://host/***', regex: a?b=c}`,
 	} {
-		if got := maskQueries(text); got != want {
+		if got := maskValues(map[string]string{"hook": text})["hook"]; got != want {
 			t.Errorf("masked %q as %q, want %q", text, got, want)
 		}
 	}
