@@ -116,6 +116,10 @@ var interceptors = []*Kind{
 			Property{Name: "searchPattern", Type: Regex, Required: true, Meaning: "The pattern to replace."},
 			Property{Name: "replaceString", Type: String, Meaning: "The replacement; $1 is the first group."},
 			Property{Name: "charset", Type: Charset, Default: "UTF-8", Meaning: "The character set of the body."},
+			Property{Name: "onInvalid", Type: Enum, Values: actions, Default: "deadletter",
+				Flume:   &FlumeDefault{"keep", "edit a typed, compressed or binary body as text, and so corrupt it or miss its matches"},
+				Support: Noted, Note: "sluice only",
+				Meaning: "What happens to an event whose body is not text in that character set; keep edits it anyway."},
 		),
 	},
 	{

@@ -2,6 +2,7 @@ package interceptor_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"unicode/utf8"
 
@@ -25,6 +26,9 @@ var fuzzLinks = [][]string{
 	{"redact", "find", "email card phone ipv4 ipv6", "headers", "h"},
 	{"parse", "format", "regex", "pattern", `(?<word>\w)(?<time>\d*)`},
 }
+
+// dropping are the links that may take records out.
+var dropping = []string{"regex_filter", "search_replace", "redact"}
 
 // Whatever stands in a batch and in whatever order interceptors stand: none
 // panics, none invents records, and every record can be read afterwards.
@@ -56,7 +60,7 @@ func FuzzInterceptorChain(f *testing.F) {
 				}
 				continue
 			}
-			if batch.Len() > before || batch.Len() < before && texts[0] != "regex_filter" {
+			if batch.Len() > before || batch.Len() < before && !slices.Contains(dropping, texts[0]) {
 				t.Fatalf("%v: %d records became %d", texts, before, batch.Len())
 			}
 			consistent(t, batch)

@@ -41,6 +41,9 @@ const (
 	scratchMax = 32 << 20
 )
 
+// errMatchTimeout replaces the engine's error, which quotes the text.
+var errMatchTimeout = fmt.Errorf("the pattern took longer than %v to match", matchTimeout)
+
 // CompileJava compiles a pattern of java.util.regex: by RE2 where it can, so
 // that no input makes it slow, else by a backtracking engine with a time limit.
 func CompileJava(pattern string) (Matcher, error) {
@@ -186,10 +189,18 @@ func compileBacktracking(pattern string) (*backtracking, error) {
 
 func (m *backtracking) Match(b []byte) (bool, error) {
 	m.find.MatchTimeout = matchTimeout
-	return m.find.MatchString(string(b))
+	return matchWithin(m.find, b)
 }
 
-func (m *backtracking) Full(b []byte) (bool, error) { return m.full.MatchString(string(b)) }
+func (m *backtracking) Full(b []byte) (bool, error) { return matchWithin(m.full, b) }
+
+func matchWithin(pattern *regexp2.Regexp, b []byte) (bool, error) {
+	found, err := pattern.MatchString(string(b))
+	if err != nil {
+		return false, errMatchTimeout
+	}
+	return found, nil
+}
 
 func (m *backtracking) Find(b []byte, at int, loc []int) ([]int, error) {
 	loc = loc[:0]
@@ -201,14 +212,17 @@ func (m *backtracking) Find(b []byte, at int, loc []int) ([]int, error) {
 	}
 	// A text with very many matches takes as long as one that never ends.
 	if m.find.MatchTimeout = matchTimeout - m.spent; m.find.MatchTimeout <= 0 {
-		return loc, fmt.Errorf("regex match timed out after %v", matchTimeout)
+		return loc, errMatchTimeout
 	}
 	from, _ := slices.BinarySearch(m.starts, at)
 	began := time.Now()
 	match, err := m.find.FindRunesMatchStartingAt(m.runes, from)
 	m.spent += time.Since(began)
-	if err != nil || match == nil {
-		return loc, err
+	if err != nil {
+		return loc, errMatchTimeout
+	}
+	if match == nil {
+		return loc, nil
 	}
 	for i := range match.GroupCount() {
 		g := match.GroupByNumber(i)

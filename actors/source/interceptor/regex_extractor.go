@@ -3,30 +3,33 @@ package interceptor
 import (
 	"fmt"
 	"log/slog"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
 	"unsafe"
 
+	"github.com/sluicehq/sluice/actors/source/interceptor/internal/reject"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // regexExtractor sets headers to the groups of the first match in the body.
-// A record that takes too long to match gets none.
+// A record that takes too long to match is rejected.
 type regexExtractor struct {
-	matcher  Matcher
-	outputs  []extraction
-	compat   bool
-	log      *slog.Logger
-	name     string
-	slow     slow
-	loc      []int // scratch
-	text     []byte
-	unread   atomic.Int64 // texts that were no such time
-	toldTime bool
+	matcher   Matcher
+	outputs   []extraction
+	compat    bool
+	log       *slog.Logger
+	name      string
+	onTimeout reject.Policy
+	slow      []int // scratch: the records that timed out, ascending
+	loc       []int // scratch
+	text      []byte
+	unread    atomic.Int64 // texts that were no such time
+	toldTime  bool
 }
 
 // extraction is where a group goes: as it is, or as a time in ms.
@@ -36,7 +39,7 @@ type extraction struct {
 }
 
 func newRegexExtractor(s topologies.Settings, env Env) (Interceptor, error) {
-	r := &regexExtractor{compat: env.Compat, log: env.Log, name: s.Name(), slow: slow{log: env.Log, name: s.Name()}}
+	r := &regexExtractor{compat: env.Compat, log: env.Log, name: s.Name(), onTimeout: reject.Withhold(env.DeadLetters)}
 	var err error
 	if s.String("regex") == "" {
 		s.Fail("regex", "is missing")
@@ -94,10 +97,11 @@ func newExtraction(s topologies.Settings, prefix string) (extraction, error) {
 }
 
 func (r *regexExtractor) Intercept(batch *record.Slab) error {
+	r.slow = r.slow[:0]
 	for i := range batch.Len() {
 		var err error
 		if r.loc, err = r.matcher.Find(batch.Body(i), 0, r.loc); err != nil {
-			r.slow.note(err)
+			r.slow = append(r.slow, i)
 			continue
 		}
 		if len(r.loc) == 0 {
@@ -106,6 +110,12 @@ func (r *regexExtractor) Intercept(batch *record.Slab) error {
 		if err = r.extract(batch, i); err != nil {
 			return err
 		}
+	}
+	if len(r.slow) > 0 { // only now, since an error must drop nothing
+		batch.Keep(func(i int) bool {
+			_, slow := slices.BinarySearch(r.slow, i)
+			return !slow || timedOut(r.onTimeout, batch, i)
+		})
 	}
 	return nil
 }
@@ -138,7 +148,8 @@ func (r *regexExtractor) setMillis(batch *record.Slab, i int, out *extraction, t
 		batch.SetHeader(i, out.header, r.text)
 		return nil
 	}
-	err = fmt.Errorf("%s: header %s: %w", r.name, out.header, err)
+	// The parser's error quotes the text, which a later interceptor may have to mask.
+	err = fmt.Errorf("%s: header %s: the group %w %s", r.name, out.header, ErrDate, out.millis.pattern)
 	if r.compat {
 		return err
 	}

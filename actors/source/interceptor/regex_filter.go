@@ -1,24 +1,23 @@
 package interceptor
 
 import (
-	"log/slog"
-
 	"github.com/sluicehq/sluice/actors/internal/recordfield"
+	"github.com/sluicehq/sluice/actors/source/interceptor/internal/reject"
 	"github.com/sluicehq/sluice/internal/java/charsets"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )
 
 // regexFilter keeps or drops the records whose body holds a match. A record
-// that takes too long to match is kept.
+// that takes too long to match is rejected.
 type regexFilter struct {
-	matcher Matcher
-	exclude bool
-	charset *charsets.Charset
-	decoded []byte
-	slow    slow
-	batch   *record.Slab
-	keep    func(i int) bool // wanted, made once
+	matcher   Matcher
+	exclude   bool
+	charset   *charsets.Charset
+	decoded   []byte
+	onTimeout reject.Policy
+	batch     *record.Slab
+	keep      func(i int) bool // wanted, made once
 }
 
 func newRegexFilter(s topologies.Settings, env Env) (Interceptor, error) {
@@ -27,7 +26,7 @@ func newRegexFilter(s topologies.Settings, env Env) (Interceptor, error) {
 		s.Fail("regex", err.Error())
 		return nil, s.Err()
 	}
-	f := &regexFilter{matcher: m, exclude: s.Bool("excludeEvents"), charset: charsets.Default(), slow: slow{log: env.Log, name: s.Name()}}
+	f := &regexFilter{matcher: m, exclude: s.Bool("excludeEvents"), charset: charsets.Default(), onTimeout: reject.Withhold(env.DeadLetters)}
 	f.keep = f.wanted
 	return f, s.Err()
 }
@@ -51,22 +50,7 @@ func (f *regexFilter) wanted(i int) bool {
 	}
 	found, err := f.matcher.Match(body)
 	if err != nil {
-		f.slow.note(err)
-		return true
+		return timedOut(f.onTimeout, f.batch, i)
 	}
 	return found != f.exclude
-}
-
-// slow tells once that a pattern ran into its time limit.
-type slow struct {
-	log  *slog.Logger
-	name string
-	told bool
-}
-
-func (s *slow) note(err error) {
-	if !s.told {
-		s.told = true
-		s.log.Warn("regex match timed out; event passes unchanged", "interceptor", s.name, "err", err)
-	}
 }

@@ -107,7 +107,8 @@ func (r *removeHeader) matches(name string) bool {
 	}
 	verdict, known := r.verdicts[name]
 	if !known {
-		verdict, _ = r.matching.Full([]byte(name)) // too slow to match is no match
+		found, err := r.matching.Full([]byte(name))
+		verdict = found || err != nil // a name that takes too long may be one to remove
 		if len(r.verdicts) < verdictsMax {
 			r.verdicts[name] = verdict
 		}
