@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"sync/atomic"
 
+	"github.com/sluicehq/sluice/actors/source/interceptor/internal/redaction"
 	"github.com/sluicehq/sluice/internal/faultpoint"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -34,6 +35,7 @@ type Env struct {
 	Malformed *atomic.Int64
 
 	fromFiles bool // the source is taildir or spooldir
+	copies    func() redaction.Copies
 }
 
 // DeadLetters takes the events that an interceptor rejects.
@@ -91,6 +93,7 @@ func named(source topologies.Settings, name string, env Env) (Interceptor, error
 		env.Log = slog.New(slog.DiscardHandler)
 	}
 	env.fromFiles = source.Kind().Name == "taildir" || source.Kind().Name == "spooldir"
+	env.copies = func() redaction.Copies { return copiesBefore(source, name) }
 	prefix := "interceptors." + name + "."
 	typ := source.String(prefix + "type")
 	kind, ok := source.Kind().Set().Lookup(kinds.Interceptor, typ)

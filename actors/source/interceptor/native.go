@@ -29,7 +29,7 @@ func newParse(s topologies.Settings, env Env) (Interceptor, error) {
 }
 
 func newRedact(s topologies.Settings, env Env) (Interceptor, error) {
-	return redaction.New(s, env.DeadLetters)
+	return redaction.New(s, env.DeadLetters, env.copies())
 }
 
 func simpleDateFormat(pattern string, zone *time.Location) (eventtime.Pattern, error) {

@@ -61,7 +61,7 @@ func TestRedactLetsNoUnparsedFieldsPass(t *testing.T) {
 	check(t, *dead, "invalid_json: the body is not a JSON object or array, so its fields cannot be redacted: |"+cut)
 	check(t, intercept(t, newOne(t, false, "redact", "fields", "password"), bodies(cut)))
 	one, _ = newRejecting(t, "redact", "find", "email", "fields", "password", "onInvalid", "keep", "mask", "X")
-	check(t, intercept(t, one, bodies(cut)), `|{"to":"X","password":"hun`)
+	check(t, intercept(t, one, bodies(cut)), `|{"to":"X","password":"X`)
 }
 
 func TestRedactBoundsItsMatches(t *testing.T) {
@@ -131,7 +131,7 @@ func FuzzRedactHidesAndKeepsJSONValid(f *testing.F) {
 			t.Errorf("%s became %s", body, batch.Body(0))
 		}
 		for i := range batch.Len() {
-			if !json.Valid([]byte(strings.TrimPrefix(string(batch.Body(i)), "\ufeff"))) {
+			if len(batch.Body(i)) > 0 && !json.Valid([]byte(strings.TrimPrefix(string(batch.Body(i)), "\ufeff"))) {
 				t.Errorf("invalid JSON: %s", batch.Body(i))
 			}
 		}

@@ -1,7 +1,8 @@
 // Package redaction is the redact interceptor: it masks or hashes personal data in events.
 //
-// detect*.go find matches in plain text, search.go applies them through JSON and escapes, and
-// replace.go makes what takes a match's place.
+// event.go decides what happens to a body and its headers. search.go walks through JSON and
+// escapes down to plain text, where detect*.go find personal data, fields.go the values of named
+// fields and hidden.go their copies. replace.go makes what takes a match's place.
 package redaction
 
 import (
@@ -20,24 +21,35 @@ import (
 // fieldsMax bounds the named fields of one interceptor.
 const fieldsMax = 1000
 
-// Interceptor rewrites only the matches; all other bytes of a body stay as they are.
+// Interceptor rewrites only the matches; all other bytes of an event stay as they are.
 type Interceptor struct {
 	search    *search
-	headers   []string
+	rules     headerRules
 	onInvalid reject.Policy
-	out       []byte
+	withhold  reject.Policy  // onInvalid, but it never keeps
 	fieldName *regexp.Regexp // made for the first dead letter that is not JSON
+
+	// The current event.
+	body    part
+	headers []part
+	out     []byte
+	problem problem
 }
 
 // New checks the settings and returns the interceptor. It reads the key file, if there is one.
-func New(s topologies.Settings, letters reject.DeadLetters) (*Interceptor, error) {
-	in := &Interceptor{headers: words(s, "headers"), onInvalid: reject.Read(s, "onInvalid", letters)}
-	if letters == nil && !strings.EqualFold(strings.TrimSpace(s.String("onInvalid")), string(reject.Keep)) {
-		in.onInvalid.Action = reject.Drop // an event that was not redacted must not pass
-	}
+func New(s topologies.Settings, letters reject.DeadLetters, copies Copies) (*Interceptor, error) {
+	in := &Interceptor{}
+	in.onInvalid, in.withhold = reject.ReadMasking(s, "onInvalid", letters)
 	refuseUnknown(s)
-	detectors, fields := readDetectors(s), readFields(s)
-	if len(words(s, "find"))+len(fields)+len(in.headers) == 0 {
+	detectors, fields := readDetectors(s), newFieldSet(readFields(s))
+	in.rules = headerRules{
+		named:    lowerWords(s, "headers"),
+		excepted: lowerWords(s, "exceptHeaders"),
+		fields:   fields,
+		copies:   copies,
+		known:    map[string]headerRule{},
+	}
+	if len(words(s, "find"))+len(in.rules.named) == 0 && fields.empty() {
 		s.Fail("type", "there is nothing to redact; set find, fields or headers")
 	}
 	replace, err := newReplacer(s)
@@ -68,6 +80,14 @@ func words(s topologies.Settings, property string) []string {
 	names := strings.FieldsFunc(list, func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune(",;，；、", r) })
 	if at, char := textfile.Invisible(strings.Join(names, " ")); at >= 0 {
 		s.Fail(property, "has the invisible character "+char+"; retype the line")
+	}
+	return names
+}
+
+func lowerWords(s topologies.Settings, property string) []string {
+	names := words(s, property)
+	for i := range names {
+		names[i] = strings.ToLower(names[i])
 	}
 	return names
 }
@@ -118,39 +138,4 @@ func dottedName(path string) (string, bool) {
 func (in *Interceptor) Intercept(batch *record.Slab) error {
 	batch.Keep(func(i int) bool { return in.event(batch, i) })
 	return nil
-}
-
-func (in *Interceptor) event(batch *record.Slab, i int) (keep bool) {
-	body := batch.Body(i)
-	in.search.reset()
-	if !in.search.inJSON(body, 0) {
-		if len(in.search.fields) > 0 && !in.onInvalid.Apply(batch, i, "invalid_json", notJSON) {
-			return false
-		}
-		in.search.inText(body, 0)
-	}
-	switch {
-	case in.search.tooMany:
-		if !in.onInvalid.Apply(batch, i, "too_many_matches", tooManyMatches) {
-			return false
-		}
-		in.out = in.search.replace.append(in.out[:0], body, verbatim)
-		batch.SetBody(i, in.out)
-	case len(in.search.edits) > 0:
-		in.out = in.search.apply(in.out[:0], body)
-		batch.SetBody(i, in.out)
-	}
-	for _, name := range in.headers {
-		if value, ok := batch.Header(i, name); ok {
-			in.out = in.search.replace.append(in.out[:0], value, named)
-			batch.SetHeader(i, name, in.out)
-		}
-	}
-	return true
-}
-
-func tooManyMatches() string { return fmt.Sprintf("the body has more than %d matches", matchesMax) }
-
-func notJSON() string {
-	return "the body is not a JSON object or array, so its fields cannot be redacted"
 }

@@ -27,14 +27,15 @@ const (
 )
 
 // form says how a value is normalised before it is hashed, so that its spellings get one hash.
+// Of matches with the same extent, the one with the first form counts.
 type form int
 
 const (
-	verbatim form = iota
+	named form = iota // verbatim, as the value of a field or header
 	lowerCase
 	digitsOnly
 	ipAddress
-	named // verbatim, as the value of a field or header
+	verbatim
 )
 
 // replacer makes the text that takes a value's place. That text needs no escaping in JSON.
@@ -50,6 +51,10 @@ type replacer struct {
 const hashedMark = "hashed:"
 
 var markedHash = regexp.MustCompile(fmt.Sprintf("^%s[0-9a-f]{%d}$", hashedMark, 2*hashBytes))
+
+func isMarkedHash(value []byte) bool {
+	return len(value) == len(hashedMark)+2*hashBytes && markedHash.Match(value)
+}
 
 func newReplacer(s topologies.Settings) (*replacer, error) {
 	r := &replacer{mask: s.String("mask")}
@@ -100,7 +105,7 @@ func (r *replacer) append(dst, value []byte, as form) []byte {
 	if as == named && r.marking {
 		dst = append(dst, hashedMark...)
 	}
-	if as == named && len(value) == len(hashedMark)+2*hashBytes && markedHash.Match(value) {
+	if as == named && isMarkedHash(value) {
 		return append(dst, value[len(hashedMark):]...)
 	}
 	r.scratch = normalise(r.scratch[:0], value, as)
