@@ -82,6 +82,8 @@ var (
 	sourceReceived  = desc("sluice_source_events_received_total", "Events that the source received.", onPart...)
 	sourceAccepted  = desc("sluice_source_events_accepted_total", "Events that every required channel took.", onPart...)
 	sourceMalformed = desc("sluice_source_malformed_total", "Input that was refused or marked invalid.", onPart...)
+	sourceRejected  = desc("sluice_source_events_rejected_total", "Events that an interceptor could not process, whether it kept them, dropped them or made dead letters.", onReason...)
+	sourceRejecting = desc("sluice_source_rejecting", "1 while an interceptor of the source cannot process a quarter or more of its recent events.", onPart...)
 	sourceTruncated = desc("sluice_source_truncated_total", "Input that was truncated to a limit.", onPart...)
 	sourceLost      = desc("sluice_source_unacked_lost_total", "Events known to be lost by a source that cannot replay its input.", onPart...)
 	sourceConns     = desc("sluice_source_connections", "Open client connections of the source.", onPart...)
@@ -327,6 +329,12 @@ func (m meter) source(on []string, s agent.SourceStatus) {
 	m.byReason(sourceFailed, map[string]int64{
 		"read": n.EventReadFail, "channel": n.ChannelWriteFail, "processing": n.GenericProcessingFail,
 	}, on)
+	rejected := map[string]int64{}
+	for _, r := range s.Rejections {
+		rejected["interceptor "+r.Interceptor] = r.Rejected
+	}
+	m.byReason(sourceRejected, rejected, on)
+	m.gauge(sourceRejecting, truth(s.IsRejecting()), on...)
 	m.byReason(dropped, s.Dropped, on, "selector")
 	m.byReason(deadLetters, s.DeadLetters, on)
 }

@@ -52,6 +52,8 @@ tests:
       - {series: 'sluice_source_unread_bytes{component="burst"}', values: 0x55 20000000x4}
       - {series: 'sluice_sink_table_stalled{table="orders"}', values: 1x60}
       - {series: 'sluice_sink_table_stalled{table="brief"}', values: 0x57 1x2}
+      - {series: 'sluice_source_rejecting{component="r1"}', values: 1x60}
+      - {series: 'sluice_source_rejecting{component="recovered"}', values: 1x55 0x4}
       - {series: 'sluice_channel_fill_ratio{component="c1"}', values: 0.9x60}
       - {series: 'sluice_channel_fill_ratio{component="ok"}', values: 0.7x60}
       - {series: 'sluice_dead_letter_queue_events{component="k1"}', values: 0x55 3x4}
@@ -119,6 +121,7 @@ tests:
           - {value: 1, labels: '{alertname="SluiceRecordsRefused", topic="t"}'}
           - {value: 1, labels: '{alertname="SluiceGroupFallingBehind", group="billing", topic="t"}'}
           - {value: 1, labels: '{alertname="SluiceSourceBehind", component="r1"}'}
+          - {value: 1, labels: '{alertname="SluiceEventsRejected", component="r1"}'}
           - {value: 1, labels: '{alertname="SluiceTableStalled", table="orders"}'}
           - {value: 1, labels: '{alertname="SluiceChannelFillingUp", component="c1"}'}
           - {value: 1, labels: '{alertname="SluiceDeadLetters", component="k1"}'}
@@ -150,6 +153,7 @@ tests:
       - {series: 'sluice_fleet_dead_letter_queue_events{job="s", instance="n1"}', values: 0x179 9}
       - {series: 'sluice_fleet_dead_letter_queue_events{job="s", instance="n2"}', values: 0x179 9}
       - {series: 'sluice_fleet_dead_letter_queue_events{job="ok"}', values: 9x170 0x9}
+      - {series: 'sluice_fleet_problem_hosts{job="s", cause="events_rejected"}', values: 1x180}
       - {series: 'sluice_fleet_problem_hosts{job="s", cause="store_not_writable"}', values: 0x179 1}
       - {series: 'sluice_fleet_problem_hosts{job="s", cause="dead_letter_queue_full"}', values: 0x179 1}
       - {series: 'sluice_fleet_problem_hosts{job="s", cause="restarted"}', values: 0x174 1 0x4}
@@ -187,6 +191,7 @@ tests:
           - {value: 1, labels: '{alertname="SluiceHostRefused", job="s"}'}
           - {value: 1, labels: '{alertname="SluiceHostRefused", job="new-host"}'}
           - {value: 1, labels: '{alertname="SluiceHostDeadLetters", job="s"}'}
+          - {value: 1, labels: '{alertname="SluiceHostEventsRejected", job="s"}'}
           - {value: 1, labels: '{alertname="SluiceHostBlocked", job="s", cause="store_not_writable"}'}
           - {value: 1, labels: '{alertname="SluiceHostBlocked", job="s", cause="dead_letter_queue_full"}'}
           - {value: 1, labels: '{alertname="SluiceHostProblem", job="s", cause="restarted"}'}

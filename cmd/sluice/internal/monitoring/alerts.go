@@ -76,6 +76,8 @@ var nodeAlerts = []alert{
 		"Share group {group} cannot write the dead letters of {topic} on {node}, and will stall.", "The node's log says why. Fix the dead-letter topic or its configs (docs/kafka/share-groups.md#when-a-dead-letter-cannot-be-written)."},
 	{"SluiceSourceBehind", warning, "sluice_source_unread_bytes > 1e7", "15m",
 		"Source {agent}/{component} on {node} has over 10 MB of its files to read.", "`sluice topology files --node {node}` lists them. Resume the source, or make room in its channel, before they are rotated away."},
+	{"SluiceEventsRejected", warning, "sluice_source_rejecting == 1", "2m",
+		"An interceptor of {agent}/{component} on {node} cannot parse or process many of its events.", "`sluice health` names the interceptor. Try a sample of the input with `sluice parse` (docs/pipelines/parsing.md#when-lines-stop-parsing)."},
 	{"SluiceChannelFillingUp", warning, "sluice_channel_fill_ratio > 0.8", "5m",
 		"Channel {agent}/{component} on {node} is over 80 % full; its sources will block.", "`sluice topology describe` shows which sink is slow or down (docs/operate/troubleshooting.md#a-sink-is-stuck)."},
 	{"SluiceTableStalled", warning, "sluice_sink_table_stalled == 1", "5m",

@@ -14,6 +14,8 @@ var hostAlerts = []alert{
 		"The cluster has refused edge hosts within 20 minutes.", "`sluice fleet list` names those that still try, and `sluice fleet token list` shows expired tokens (docs/operate/fleet.md#when-something-is-wrong)."},
 	{"SluiceHostDeadLetters", warning, "max by (job) (sluice_fleet_dead_letter_queue_events) > 0", "",
 		"Edge hosts have dead letters.", "`sluice fleet list --sort dead` names the hosts, and `sluice dlq list --node HOST` shows why (docs/pipelines/dead-letters.md)."},
+	{"SluiceHostEventsRejected", warning, `max by (job) (sluice_fleet_problem_hosts{cause="events_rejected"}) > 0`, "2m",
+		"Interceptors on edge hosts cannot parse or process many of their events.", "`sluice fleet list` names the hosts and the interceptor (docs/pipelines/parsing.md#when-lines-stop-parsing)."},
 	{"SluiceHostBlocked", critical, `max by (job, cause) (sluice_fleet_problem_hosts{cause=~"store_not_writable|dead_letter_queue_full"}) > 0`, "",
 		"Edge hosts block or discard events: {cause}.", "`sluice fleet list` names them. Make room on the disk, or redrive or purge with `sluice dlq`."},
 	{"SluiceHostProblem", warning, `max by (job, cause) (max_over_time(sluice_fleet_problem_hosts{cause=~"restarted|reload_rejected|audit_log_failing"}[10m])) > 0`, "",

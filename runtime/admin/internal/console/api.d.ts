@@ -499,6 +499,8 @@ export interface DeadLetter {
   schema?: Decoding;
   /** That body as JSON. If it is cut, it ends in an ellipsis. */
   decoded?: string;
+  /** The event has not passed its source's masking, so its headers, its body and a reason that may quote them are left out. */
+  withheld?: boolean;
 }
 
 export interface DeadLetterEdit {
@@ -529,7 +531,7 @@ export interface DeadLetterRedrive {
   dryRun?: boolean;
   /** Produce to this topic, with the caller's ACLs, instead of going back to the component. */
   topic?: string;
-  /** Allows `topic` for a source that has a `redact` interceptor or does not run. */
+  /** Allows `topic` for a source that masks or does not run, and a redrive past masking that was removed or whose hashing has changed. */
   unredacted?: boolean;
   /** Letters per second; 0 is no limit. */
   rate?: number;
@@ -2543,6 +2545,8 @@ export interface SourceStatus {
   dropped?: { [key: string]: number };
   /** Events that interceptors wrote to the dead-letter file, by interceptor. */
   deadLetters?: { [key: string]: number };
+  /** the interceptors that could not process some events */
+  rejections?: Rejections[];
   javaCounters?: { [key: string]: { [key: string]: string } | null };
 }
 
@@ -2962,6 +2966,20 @@ export interface SourceCounts {
   truncated: number;
   /** Events known to be lost by a source that cannot reread. */
   lost: number;
+}
+
+export interface Rejections {
+  interceptor: string;
+  /** of the last rejected event */
+  code: string;
+  /** since the source was deployed, like `rejected` */
+  events: number;
+  rejected: number;
+  /** those of the last 10 seconds, or else the last 10 */
+  recentEvents: number;
+  recentRejected: number;
+  /** at least 3, and a quarter, of the recent events were rejected */
+  failing?: boolean;
 }
 
 export interface SinkCounts {
