@@ -82,7 +82,9 @@ var exemptions = map[string][]string{
 	"follows a peer whose time is not compressed: Kafka, HDFS, a KDC, logrotate, a file's writer, an HTTP client": {
 		"actors/internal/kafkaclient defaultOffsetRetention",
 		"actors/sink/internal/file/webhdfs repairWait",
+		"actors/source/internal/deserializer QuietWithinLine",
 		"actors/source/internal/otlp idleTimeout",
+		"actors/source/internal/remotedir openAgeMax",
 		"actors/source/internal/spooldir deleteAfter",
 		"actors/source/internal/taildir copyAgeMax",
 		"internal/client/",
