@@ -26,6 +26,8 @@ func (v *validator) advice(a *Agent) {
 		switch c.Kind.Name {
 		case "exec":
 			v.add("SL0333", Note, c.place("command"), 0, "%s runs a command, which serve allows only with --allow-exec", who)
+		case "kafka":
+			v.kafkaChannelLoops(a, c, namesThisNode)
 		case "sql":
 			v.sql(c)
 		case "taildir":
@@ -50,7 +52,7 @@ func (v *validator) advice(a *Agent) {
 			v.httpSink(c)
 		case c.Kind.Name == "kafka":
 			v.shared(a, i)
-			v.kafkaLoops(a, c)
+			v.kafkaLoops(a, c, namesThisNode)
 		}
 	}
 }

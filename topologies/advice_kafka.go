@@ -11,8 +11,20 @@ import (
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
-// ownServer is the host by which an agent names the cluster that it runs on.
-const ownServer = "this-node:"
+// ownCluster says whether bootstrap servers are those of the cluster that runs an agent.
+type ownCluster func(servers string) bool
+
+// namesThisNode is the ownCluster of a file that runs nowhere yet.
+func namesThisNode(servers string) bool { return strings.Contains(servers, "this-node:") }
+
+func (own ownCluster) has(c *Component) bool {
+	return own(c.Settings.String("kafka.bootstrap.servers"))
+}
+
+// same reports whether two Kafka clients are known to use one cluster.
+func (own ownCluster) same(a, b *Component) bool {
+	return shareServer(a, b) || own.has(a) && own.has(b)
+}
 
 // kafkaInput is a component that reads topics of the cluster that a sink writes to.
 type kafkaInput struct {
@@ -30,7 +42,12 @@ func CheckKafkaLoops(a *Agent, own func(servers string) bool) error {
 	v := &validator{a: a}
 	for i := range a.Sinks {
 		if sink := &a.Sinks[i]; sink.Kind != nil && sink.Kind.Name == "kafka" {
-			v.kafkaLoopsIn(a, sink, own)
+			v.kafkaLoops(a, sink, own)
+		}
+	}
+	for i := range a.Sources {
+		if source := &a.Sources[i]; source.Kind != nil && source.Kind.Name == "kafka" {
+			v.kafkaChannelLoops(a, source, own)
 		}
 	}
 	for _, f := range v.faults {
@@ -43,11 +60,7 @@ func CheckKafkaLoops(a *Agent, own func(servers string) bool) error {
 
 // kafkaLoops refuses a Kafka sink that writes into its own input. It only warns where something
 // may break the loop, and under --compat flume.
-func (v *validator) kafkaLoops(a *Agent, sink *Component) {
-	v.kafkaLoopsIn(a, sink, func(servers string) bool { return strings.Contains(servers, ownServer) })
-}
-
-func (v *validator) kafkaLoopsIn(a *Agent, sink *Component, own func(servers string) bool) {
+func (v *validator) kafkaLoops(a *Agent, sink *Component, own ownCluster) {
 	s := sink.Settings
 	for _, in := range kafkaInputs(a, sink, own) {
 		// As in the sink, which ignores a reader's header unless one of these holds.
@@ -63,23 +76,41 @@ func (v *validator) kafkaLoopsIn(a *Agent, sink *Component, own func(servers str
 		if !slices.ContainsFunc(in.topics, loops) {
 			continue
 		}
-		severity := Error
-		if in.steered || a.Compat {
-			severity = Warning
-		}
-		f := v.add("SL0342", severity, sink.place(s.Written("kafka.topic")), 0,
-			"events loop: sink %q writes them back into what %s %q reads", sink.Name, in.Kind.Category, in.Name)
-		f.Hint = "give the sink a kafka.topic that is not read"
+		f := v.loop(a, sink, in)
 		if obeyed {
 			f.Hint += ", and allowTopicOverride = false"
 		}
-		f.Flume = "loop too"
-		f.Related = []Related{{Pos: in.place("type"), Text: "the " + string(in.Kind.Category)}}
 	}
 }
 
+// kafkaChannelLoops is kafkaLoops for a Kafka source that reads the topic of its Kafka channel.
+func (v *validator) kafkaChannelLoops(a *Agent, source *Component, own ownCluster) {
+	for _, name := range source.Channels {
+		channel, ok := a.Channel(name)
+		if !ok || channel.Kind == nil || !channel.Kind.Has(kinds.KafkaClient) || !own.same(source, channel) {
+			continue
+		}
+		if in, reaches := sourceInput(source, name); reaches && in.reads(channel.Settings.String("kafka.topic")) {
+			v.loop(a, channel, in)
+		}
+	}
+}
+
+func (v *validator) loop(a *Agent, writer *Component, in kafkaInput) *Fault {
+	severity := Error
+	if in.steered || a.Compat {
+		severity = Warning
+	}
+	f := v.add("SL0342", severity, writer.place(writer.Settings.Written("kafka.topic")), 0,
+		"events loop: %s %q writes them back into what %s %q reads", writer.Kind.Category, writer.Name, in.Kind.Category, in.Name)
+	f.Hint = fmt.Sprintf("give the %s a kafka.topic that is not read", writer.Kind.Category)
+	f.Flume = "loop too"
+	f.Related = []Related{{Pos: in.place("type"), Text: "the " + string(in.Kind.Category)}}
+	return f
+}
+
 // kafkaInputs lists what brings sink records of the cluster that it writes to.
-func kafkaInputs(a *Agent, sink *Component, own func(servers string) bool) (inputs []kafkaInput) {
+func kafkaInputs(a *Agent, sink *Component, own ownCluster) (inputs []kafkaInput) {
 	if len(sink.Channels) == 0 {
 		return nil
 	}
@@ -88,12 +119,10 @@ func kafkaInputs(a *Agent, sink *Component, own func(servers string) bool) (inpu
 		return nil
 	}
 	isKafka := channel.Kind.Has(kinds.KafkaClient)
-	isOwn := func(c *Component) bool { return own(c.Settings.String("kafka.bootstrap.servers")) }
-	sameCluster := func(c *Component) bool { return shareServer(c, sink) || isOwn(c) && isOwn(sink) }
 	switch topic := strings.TrimSpace(channel.Settings.String("topic")); {
-	case isKafka && sameCluster(channel):
+	case isKafka && own.same(channel, sink):
 		inputs = append(inputs, readsTopics(channel, commaList(channel.Settings.String("kafka.topic"))))
-	case channel.Kind.Name == "topic" && isOwn(sink):
+	case channel.Kind.Name == "topic" && own.has(sink):
 		in := readsTopics(channel, []string{topic})
 		if topicpattern.Is(topic) {
 			in = readsPattern(channel, topic)
@@ -103,7 +132,7 @@ func kafkaInputs(a *Agent, sink *Component, own func(servers string) bool) (inpu
 	}
 	for i := range a.Sources {
 		source := &a.Sources[i]
-		if source.Kind == nil || source.Kind.Name != "kafka" || !slices.Contains(source.Channels, channel.Name) || !sameCluster(source) {
+		if source.Kind == nil || source.Kind.Name != "kafka" || !slices.Contains(source.Channels, channel.Name) || !own.same(source, sink) {
 			continue
 		}
 		in, reaches := sourceInput(source, channel.Name)

@@ -55,6 +55,8 @@ func TestAKafkaSinkThatFeedsItsInputIsRefusedUnlessTheLoopMayEnd(t *testing.T) {
 		{channel: topicChannel, sink: here + "kafka.topic=in", want: refused},
 		{channel: "type=topic topic=^o.*", sink: here, want: refused},
 		{channel: "type=kafka kafka.bootstrap.servers=localhost:9092 kafka.topic=out", want: refused},
+		{channel: "type=kafka kafka.bootstrap.servers=localhost:9092 kafka.topic=in", want: refused},
+		{channel: "type=kafka kafka.bootstrap.servers=localhost:9092 kafka.topic=mid"},
 		{source: "setTopicHeader=false", sink: obeys},
 		{sink: "allowTopicOverride=false", compat: true},
 		{sink: "kafka.topic=%{topic}", want: refused},

@@ -42,7 +42,7 @@ a1.sinks.k.channel = c
 		return fmt.Sprintf("%#v %#v %#v %d", r.Key, r.Value, r.Headers, r.Timestamp.UnixMilli())
 	}
 	for name, reader := range map[string]string{
-		"log channel":   source + "\na1.channels.c.type = log",
+		"log channel":   source + "\na1.channels.c.type = log\na1.sources.r.kafka.topics.regex = [is].*",
 		"kafka channel": source + kafkaChannel + "mid",
 		"topic channel": "a1.channels.c.type = topic\na1.channels.c.topic = in",
 	} {

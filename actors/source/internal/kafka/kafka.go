@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -17,6 +18,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
+	"github.com/sluicehq/sluice/internal/cluster/inventory"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
@@ -105,6 +107,10 @@ func kafkaSubscription(s topologies.Settings) (topics []string, match func(strin
 			s.Fail("kafka.topics.regex", err.Error())
 		}
 		return nil, func(topic string) bool {
+			// With .* a source would read its own log channel, and fill it without end.
+			if isChannelTopic(topic) && !strings.Contains(pattern, "sluice") {
+				return false
+			}
 			matches, _ := matcher.Full([]byte(topic)) // a timeout is no match
 			return matches
 		}
@@ -119,6 +125,11 @@ func kafkaSubscription(s topologies.Settings) (topics []string, match func(strin
 		}
 	}
 	return topics, nil
+}
+
+func isChannelTopic(topic string) bool {
+	role := inventory.RoleOf(topic)
+	return role == inventory.Events || role == inventory.Positions
 }
 
 // Run reads until ctx ends. What was settled is committed before it returns.
