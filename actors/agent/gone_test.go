@@ -142,14 +142,15 @@ func TestNoNumberIsLostWithAMemoryChannel(t *testing.T) {
 	}
 }
 
-// A group without offsets begins at the end unless it is told otherwise.
-func TestWhatAKafkaSourceHasReadComesAgainWhereItsGroupBeginsAtTheStart(t *testing.T) {
+// In Flume, a group without offsets begins at the end at each start.
+func TestWhatAKafkaSourceHasReadComesAgainUnlessLatestIsFlumes(t *testing.T) {
 	tier.Long(t)
-	for reset, want := range map[string]string{"earliest": "read again", "latest": "dead letters"} {
+	for reset, want := range map[string]string{"earliest": "read again", "latest": "read again", "latest in Flume": "dead letters"} {
+		setting, compat := strings.CutSuffix(reset, " in Flume")
 		dir := t.TempDir()
 		n := channeltest.Open(t, filepath.Join(dir, "data"))
 		defer n.Close()
-		g, _ := filled(t, n, defined(t, dir, `
+		a := defined(t, dir, `
 a1.sources = r1 r2
 a1.sources.r1.type = seq
 a1.sources.r1.totalEvents = 500
@@ -157,8 +158,10 @@ a1.sources.r2.type = org.apache.flume.source.kafka.KafkaSource
 a1.sources.r2.kafka.bootstrap.servers = 127.0.0.1:1
 a1.sources.r2.kafka.topics = t
 a1.sources.r2.batchSize = 100
-a1.sources.r2.kafka.consumer.auto.offset.reset = `+reset+`
-a1.sources.r2.channels = c1`))
+a1.sources.r2.kafka.consumer.auto.offset.reset = `+setting+`
+a1.sources.r2.channels = c1`)
+		a.SetCompat(compat)
+		g, _ := filled(t, n, a)
 		defer stop(g)
 		if got := g.Holds("c1"); !strings.Contains(got, want) {
 			t.Errorf("%s: %q, want %q", reset, got, want)

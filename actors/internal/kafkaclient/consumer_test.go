@@ -80,11 +80,7 @@ func TestAnOffsetBelowTheLogStartResumesThere(t *testing.T) {
 	for reset, want := range map[string]string{"earliest": "c d", "latest": "c d", "latest in Flume": "", "none": ""} {
 		scenario(t, func(t *testing.T, c *cluster) {
 			c.produce("t", 0, "a b c d")
-			c.admin(func(admin *kadm.Client) error {
-				offsets := kadm.Offsets{}
-				offsets.AddOffset("t", 0, 1, -1)
-				return admin.CommitAllOffsets(t.Context(), "g", offsets)
-			})
+			c.commit(1)
 			c.must(c.DeleteRecords("t", 0, 2))
 			setting, compat := strings.CutSuffix(reset, " in Flume")
 			config := c.config("auto.offset.reset=" + setting)

@@ -28,6 +28,14 @@ func withPattern(config kafkaclient.Config, prefix string) kafkaclient.Config {
 	return config
 }
 
+func (c *cluster) commit(offset int64) {
+	c.admin(func(admin *kadm.Client) error {
+		offsets := kadm.Offsets{}
+		offsets.AddOffset("t", 0, offset, -1)
+		return admin.CommitAllOffsets(c.t.Context(), "g", offsets)
+	})
+}
+
 func (c *cluster) deleteGroup() {
 	c.admin(func(admin *kadm.Client) error {
 		_, err := admin.DeleteGroup(c.t.Context(), "g")
@@ -117,14 +125,11 @@ func TestOnlyADeletedGroupSkipsToTheEnd(t *testing.T) {
 	}
 }
 
-func TestALogThatWasTruncatedDuringAStopIsReadAgain(t *testing.T) {
+// As after a truncation, where the offset has no leader epoch to find the place by.
+func TestAnOffsetBeyondTheEndResumesAtTheLogStart(t *testing.T) {
 	scenario(t, func(t *testing.T, c *cluster) {
-		m := c.join(c.config())
-		c.produce("t", 0, "a b c d")
-		m.wants("a b c d")
-		m.stop()
-		c.loseLog()
 		c.produce("t", 0, "e f")
+		c.commit(4)
 		c.join(c.config()).wants("e f")
 	})
 }

@@ -3,7 +3,6 @@ package verdict
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -12,7 +11,6 @@ import (
 	"github.com/sluicehq/sluice/internal/tools/topotest/report"
 	"github.com/sluicehq/sluice/internal/tools/topotest/standin"
 	"github.com/sluicehq/sluice/internal/tools/topotest/testfile"
-	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // judge is a history with what each destination got.
@@ -156,16 +154,8 @@ func (j *judge) notes(want testfile.Guarantees) (notes []string) {
 			notes = append(notes, fmt.Sprintf("order is checked within %s, not across them", d))
 		}
 	}
-	// The stand-in reads from the earliest offset, which also makes the source replayable.
-	if stages := j.Route.Stages(); len(stages) > 1 && stages[0].is(kinds.Source, "kafka") && stages[1].is(kinds.Channel, "memory") {
-		if reset, _ := stages[0].Settings.Value(offsetReset); !strings.EqualFold(reset.Text, "earliest") {
-			notes = append(notes, fmt.Sprintf("this holds only with %s = earliest on %s; without it, a crash loses what %s holds", offsetReset, stages[0], stages[1]))
-		}
-	}
 	return notes
 }
-
-const offsetReset = "kafka.consumer.auto.offset.reset"
 
 func events(n int) string { return plural.WithCommas(int64(n), "event") }
 
