@@ -252,3 +252,11 @@ func TestAnAuthorizationIDGrantsNoOtherIdentity(t *testing.T) {
 		}
 	}
 }
+
+func TestALoginExpiresWhenItsTicketWouldBeRefused(t *testing.T) {
+	a, end := testAcceptor(t), time.Now().UTC().Add(time.Minute).Truncate(time.Second)
+	s, err := login(a, issue(aesKey(1), func(p *messages.EncTicketPart) { p.EndTime = end }), time.Now())
+	if want := end.Add(a.skew); err != nil || !s.Expires().Equal(want) {
+		t.Errorf("it expires at %v, %v; want %v", s.Expires(), err, want)
+	}
+}
