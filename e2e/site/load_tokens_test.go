@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
@@ -72,7 +73,33 @@ func (j *tokenJobs) verify(ctx context.Context) error {
 	if slices.ContainsFunc(stored, func(t kadm.DelegationToken) bool { return t.MaxTimestamp.Sub(t.IssueTimestamp) <= jobSpan }) {
 		return fmt.Errorf("a short job's token is among the %d that are left", len(stored))
 	}
-	return errors.Join(err, j.checkLogins(ctx, c))
+	return errors.Join(err, j.checkLogins(ctx, c), checkDeletedUser(ctx, c))
+}
+
+// checkDeletedUser wants the open connection of a user to end when the user is deleted.
+func checkDeletedUser(ctx context.Context, c *cluster) error {
+	auth := scram.Auth{User: "leaver", Pass: rand.Text()}
+	created, err := c.Admin().AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: auth.User, Mechanism: kadm.ScramSha512, Iterations: 4096, Password: auth.Pass}})
+	if err = errors.Join(err, created.Error()); err != nil {
+		return err
+	}
+	trust := kgo.DialTLSConfig(c.Client().OptValue(kgo.DialTLSConfig).(*tls.Config))
+	client, err := kgo.NewClient(trust, kgo.SeedBrokers(c.anyNode().Kafka), kgo.SASL(auth.AsSha512Mechanism()))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	connected := eventually(ctx, client.Ping)
+	deleted, err := c.Admin().AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: auth.User, Mechanism: kadm.ScramSha512}}, nil)
+	if err = errors.Join(connected, err, deleted.Error()); err != nil {
+		return err
+	}
+	return eventually(ctx, func(ctx context.Context) error {
+		if err := client.Ping(ctx); !errors.Is(err, kerr.SaslAuthenticationFailed) {
+			return fmt.Errorf("a deleted user's connection: want a refusal, got the error: %v", err)
+		}
+		return nil
+	})
 }
 
 // checkLogins wants each node of c to accept the lasting token, and to refuse the expired one.
