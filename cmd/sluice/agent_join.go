@@ -14,9 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/fleetcmd"
-	"github.com/sluicehq/sluice/runtime/agentstore"
 	"github.com/sluicehq/sluice/runtime/daemon"
-	"github.com/sluicehq/sluice/runtime/storeplace"
 )
 
 // joinFlags make an agent a host of a cluster's fleet.
@@ -76,15 +74,9 @@ func runEdgeAgent(cmd *cobra.Command, f *agentFlags, join *daemon.Join) error {
 	if err != nil {
 		return err
 	}
-	home, _ := os.UserHomeDir() // Store says so if it needs one
-	host := agentstore.EdgeHost{Name: join.Name, Addresses: join.Addresses, Data: cfg.Dir, Home: home, MachineDir: storeplace.MachineDir}
 	cfg.Name = join.Name
-	if cfg.Dir, err = host.Store(); err != nil {
+	if cfg.Dir, err = findNodeStore(cmd, cfg, "edge", join.Addresses); err != nil {
 		return err
-	}
-	cmd.PrintErrln("store:", cfg.Dir)
-	if err := host.Remember(cfg.Dir); err != nil {
-		cmd.PrintErrln("note: cannot register the store; keep --data and HOME as they are:", err)
 	}
 	outliveReaders()
 	return runDaemon(cmd, daemon.Options{

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -43,4 +44,23 @@ func (f *agentFlags) findStore(cmd *cobra.Command, cfg config.Node, def deploy.D
 		return nil, &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}
 	return store, nil
+}
+
+// findNodeStore finds and prints the store of a node or an edge host. The usual one is ~/.sluice/folder.
+// origins are as in agentstore.Node.
+func findNodeStore(cmd *cobra.Command, cfg config.Node, folder string, origins []string) (string, error) {
+	home, _ := os.UserHomeDir() // Store says so if it needs one
+	node := agentstore.Node{
+		Name: cfg.Name, Origins: origins, Data: cfg.Dir,
+		Home: home, InHome: filepath.Join(".sluice", folder), MachineDir: storeplace.MachineDir,
+	}
+	dir, err := node.Store()
+	if err != nil {
+		return "", err
+	}
+	cmd.PrintErrln("store:", dir)
+	if err := node.Remember(dir); err != nil {
+		cli.NewLogger(cmd.ErrOrStderr(), cfg.LogLevel).Info("cannot register the store; keep --data and HOME as they are", "err", err)
+	}
+	return dir, nil
 }

@@ -84,17 +84,8 @@ if that file exists and --settings is not given.`,
 		if inContainer && container.OpenListener(&cfg, flags.origins) {
 			cmd.PrintErrln("warning:", container.Warning)
 		}
-		if cfg.Dir == "" {
-			home, err := os.UserHomeDir()
-			if err != nil {
-				return fmt.Errorf("no --data, and no home directory: %w", err)
-			}
-			cfg.Dir = filepath.Join(home, ".sluice", cfg.Name)
-		}
-		if cfg.Dir, err = filepath.Abs(cfg.Dir); err != nil {
-			return err
-		}
 		o := daemon.Options{Config: cfg, Origins: flags.origins, Properties: d, Java: cli.Java(cmd, d)}
+		var files []string
 		for _, path := range args {
 			if config.IsServerProperties(path) {
 				return &cli.ExitError{Code: cli.ExitConfig, Err: fmt.Errorf("%s configures a Kafka node and is no topology; run sluice serve --server-properties %[1]s", path)}
@@ -104,9 +95,14 @@ if that file exists and --settings is not given.`,
 				return &cli.ExitError{Code: cli.ExitConfig, Err: err}
 			}
 			o.Definitions = append(o.Definitions, def)
+			if file, err := filepath.Abs(path); err == nil {
+				files = append(files, file)
+			}
+		}
+		if o.Config.Dir, err = findNodeStore(cmd, cfg, cfg.Name, files); err != nil {
+			return err
 		}
 		outliveReaders()
-		fmt.Fprintf(cmd.ErrOrStderr(), "store: %s\n", cfg.Dir)
 		return runDaemon(cmd, o, readyJSON)
 	}
 	return cmd, flags

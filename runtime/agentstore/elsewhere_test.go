@@ -147,9 +147,9 @@ func TestAnotherUsersBacklogStopsAFirstStart(t *testing.T) {
 	}
 }
 
-func TestAnEdgeHostKeepsItsStoreUnderAnotherHome(t *testing.T) {
+func TestANodeKeepsItsStoreUnderAnotherHome(t *testing.T) {
 	m := newMachine(t)
-	host := agentstore.EdgeHost{Name: "web-1", Addresses: []string{"n1:7422"}, Home: string(m), MachineDir: "tmp"}
+	host := agentstore.Node{Name: "web-1", Origins: []string{"n1:7422"}, Home: string(m), InHome: ".sluice/edge", MachineDir: "tmp"}
 	first := run(t, m.request(t, "f a data=A"))
 	must(t, host.Remember(first))
 	for name, want := range map[string]string{"web-1": first, "web-2": fmt.Sprint(m, "/other/.sluice/edge")} {
