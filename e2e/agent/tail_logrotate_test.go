@@ -25,7 +25,6 @@ a.sources.r.channels = c
 a.sources.r.positionFile = DIR/position.json
 a.sources.r.filegroups = f
 a.sources.r.filegroups.f = DIR/*/app[.]log.*
-a.sources.r.gzipFiles = read
 a.sources.r.multiline = true
 a.sources.r.multilinePattern = ^ at
 a.sources.r.multilinePatternBelong = previous
@@ -59,7 +58,7 @@ func TestTailingIsExactlyOnceUnderLogrotateAndKills(t *testing.T) {
 func tailUnderLogrotate(t *testing.T, directives string) {
 	dir := t.TempDir()
 	log, rules := filepath.Join(dir, "logs", "app.log"), filepath.Join(dir, "rules")
-	conf := strings.ReplaceAll(logrotateConf, "DIR/", dir+"/") + fmt.Sprintln("a.sources.r.copyTruncate =", strings.Contains(directives, "copytruncate"))
+	conf := strings.ReplaceAll(logrotateConf, "DIR/", dir+"/")
 	for _, err := range []error{
 		os.Mkdir(filepath.Dir(log), 0o755), os.Mkdir(filepath.Join(dir, "out"), 0o755), os.WriteFile(log, nil, 0o600),
 		os.WriteFile(filepath.Join(dir, "a.conf"), []byte(conf), 0o600),

@@ -17,7 +17,9 @@ var multiline = sluiceOnly(
 	Property{Name: "multilineMaxBytes", Type: Int, Unit: "bytes", Default: "10485760", Min: 1, Max: 64 << 20, Meaning: "The size beyond which no line is added to an event."},
 )
 
-var dropBOM = sluiceOnly(Property{Name: "dropBOM", Type: Bool, Default: "false", Meaning: "Whether a byte order mark at the start of a file is dropped."})[0]
+var dropBOM = Property{Name: "dropBOM", Type: Bool, Default: "true", Support: Noted, Note: "sluice only",
+	Flume:   &FlumeDefault{"false", "leave a byte order mark in a file's first event"},
+	Meaning: "Whether a byte order mark at the start of a file is dropped."}
 
 // withMultiline is with, for a source whose lines may be slow to come.
 func withMultiline(common []Property, own ...Property) []Property {
@@ -31,12 +33,16 @@ func withMultiline(common []Property, own ...Property) []Property {
 func withTailing(common []Property, own ...Property) []Property {
 	return withMultiline(with(common, own...), sluiceOnly(
 		Property{Name: "maxDirectoryDepth", Type: Int, Unit: "directories", Default: "8", Min: 0, Max: 64, Meaning: "How many levels of directories ** stands for at most."},
-		Property{Name: "inputCharset", Type: Charset, Default: "UTF-8", Meaning: "The character set of the files; bodies are UTF-8."},
+		Property{Name: "inputCharset", Type: Charset, Default: "UTF-8",
+			Meaning: "The character set of the files; bodies are UTF-8. Unless it is set, a byte order mark selects UTF-16 or UTF-32."},
 		dropBOM,
 		Property{Name: "format", Type: Enum, Values: []string{"text", "container"}, Default: "text",
 			Meaning: "With container, lines are in the CRI or Docker format: split ones are joined, and headers name their origin."},
-		Property{Name: "copyTruncate", Type: Bool, Default: "false", Meaning: "Whether a copy made by rotation is read from where its original was left."},
-		Property{Name: "gzipFiles", Type: Enum, Values: []string{"raw", "skip", "read"}, Default: "raw",
+		Property{Name: "copyTruncate", Type: Bool, Default: "true",
+			Flume:   &FlumeDefault{"false", "read a log's rotated copy again if its name matches"},
+			Meaning: "Whether a copy made by rotation is read from where its original was left."},
+		Property{Name: "gzipFiles", Type: Enum, Values: []string{"raw", "skip", "read"}, Default: "read",
+			Flume:   &FlumeDefault{"raw", "send the bytes of a matching compressed file as lines"},
 			Meaning: "What is done with matching files that are compressed: their bytes are read as in Flume, they are skipped, or they are decompressed."},
 	)...)
 }

@@ -33,6 +33,9 @@ type OwnWrites struct {
 
 func OpenOwnWrites(dir, name string) *OwnWrites {
 	w := &OwnWrites{path: filepath.Join(dir, name)}
+	if abs, err := filepath.Abs(w.path); err == nil { // it names the writer, and two may have one relative path
+		w.path = abs
+	}
 	text, err := os.ReadFile(w.path)
 	if err != nil {
 		return w

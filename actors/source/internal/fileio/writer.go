@@ -74,18 +74,7 @@ func (w *OwnWrites) listedByOther(path string, text []byte) bool {
 // Inherited reports whether we last wrote another file than path, and text is as some source left
 // it there. That is no edit: sources have swapped their names, or one has returned to its old name.
 func (w *OwnWrites) Inherited(path string, text []byte) bool {
-	_, marked := writerOf(path, text)
-	return marked && w.Moved(path)
-}
-
-// MarkedByOther reports whether the attribute of path says that another source wrote text.
-func (w *OwnWrites) MarkedByOther(path string, text []byte) bool {
-	writer, marked := writerOf(path, text)
-	return marked && writer != HashOf([]byte(w.path))
-}
-
-func writerOf(path string, text []byte) (writer string, marked bool) {
 	value := make([]byte, 2*hex.EncodedLen(sha256.Size))
 	_, _ = unix.Getxattr(path, writerAttribute, value) // zeros match no hash
-	return strings.CutPrefix(string(value), HashOf(text))
+	return strings.HasPrefix(string(value), HashOf(text)) && w.Moved(path)
 }

@@ -26,6 +26,7 @@ type savedBacklog struct {
 	Finished   [][2]uint64         `json:"finished,omitempty"` // only read; see rotations.oldPrints
 	Unsettled  []extent            `json:"unsettled,omitempty"`
 	Identities map[string]identity `json:"identities,omitempty"`
+	Empty      []identity          `json:"empty,omitempty"` // see emptyLogs
 }
 
 // backlogWriter is the state of saving the backlog.
@@ -49,6 +50,7 @@ func (t *taildir) loadBacklog() {
 	}
 	saved := loadState[savedBacklog](filepath.Join(t.dir, backlogFile))
 	t.rotations.regrouped = saved.Patterns != nil && !slices.Equal(saved.Patterns, t.patterns)
+	t.loadEmptyLogs(saved.Empty)
 	t.rotations.checked = saved.Checked
 	t.rotations.oldPrints = saved.Finished
 	t.rotations.finished = loadState[[]identity](filepath.Join(t.dir, finishedFile))
@@ -57,7 +59,7 @@ func (t *taildir) loadBacklog() {
 			t.log.Warn("position file was cleared and skipToEnd is set; skipping unread lines", "file", e.asStored().path, "bytes", e.Size-e.Settled)
 			continue
 		}
-		if s := e.asStored(); t.checkpoints[s.name] == nil && s.path != "" && t.groupOfStream(s) != nil {
+		if s := e.asStored(); t.checkpoints[s.name] == nil && !e.Copy && s.path != "" && t.groupOfStream(s) != nil {
 			t.lives[s.id.Inode] = max(t.lives[s.id.Inode], s.generation+1)
 			t.addUnstored(s)
 		}
@@ -100,6 +102,7 @@ func (t *taildir) saveBacklog(save func(path string, state any) error) bool {
 	w := &t.backlogWriter
 	r := &t.rotations
 	state := savedBacklog{Patterns: t.patterns, Checked: r.checked, Unsettled: t.backlog.unsettled(), Identities: t.backlog.identities(r.checked.Add(-copyAgeMax))}
+	state.Empty = t.emptyLogs()
 	var err error
 	if r.unsaved {
 		err = saveState(filepath.Join(t.dir, finishedFile), r.finished)

@@ -31,10 +31,10 @@ func BenchmarkTaildirOptions(b *testing.B) {
 	dir := b.TempDir()
 	size := kindtest.WriteLines(b, filepath.Join(dir, "a.log"), 64<<20)
 	for _, option := range [][]string{
-		{"copyTruncate", "true"}, {"dropBOM", "true"}, {"inputCharset", "GBK"},
+		{"inputCharset", "UTF-8"}, {"inputCharset", "GBK"},
 		{"multiline", "true", "multilinePattern", `^\s`},
 	} {
-		b.Run(option[0], func(b *testing.B) {
+		b.Run(option[0]+"="+option[1], func(b *testing.B) {
 			b.SetBytes(int64(size))
 			b.ReportAllocs()
 			for range b.N {

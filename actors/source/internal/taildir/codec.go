@@ -2,6 +2,7 @@ package taildir
 
 import (
 	"bufio"
+	"errors"
 	"io"
 	"math"
 	"os"
@@ -29,7 +30,12 @@ var (
 		{"zstd", "\x28\xb5\x2f\xfd", streamed(compression.ZstdDecoder(zstdWindowMax))},
 		{"xz", "\xfd7zXZ\x00", streamed(compression.OpenXZ)},
 		{"zip", "PK\x03\x04", openZip},
+		{"compress", "\x1f\x9d", unsupported},
+		{"lzop", "\x89LZO\x00", unsupported},
+		{"lzip", "LZIP\x01", unsupported},
+		{"7z", "7z\xbc\xaf\x27\x1c", unsupported},
 	}
+	tarCodec = &codec{name: "tar", reader: streamed(func(r io.Reader) (io.ReadCloser, error) { return io.NopCloser(r), nil })}
 	// bzip2Start has the number of the first block too, or of the end: a log may begin with BZh.
 	bzip2Start = regexp.MustCompile(`^BZh[1-9](1AY&SY|\x17rE8P)`)
 )
@@ -37,12 +43,15 @@ var (
 // codecOf returns how an open file is compressed, or nil. One that ends in .gz and begins
 // otherwise is a damaged or half-written gzip file.
 func codecOf(file *os.File, name string) *codec {
-	var head [10]byte
+	var head [tarHeadLen]byte
 	n, _ := file.ReadAt(head[:], 0) // the next read reports errors
 	for _, c := range codecs {
 		if n >= len(c.magic) && string(head[:len(c.magic)]) == c.magic && (c.name != "bzip2" || bzip2Start.Match(head[:n])) {
 			return c
 		}
+	}
+	if isTar(head[:n]) {
+		return tarCodec
 	}
 	if isGzip(name) {
 		return gzipCodec
@@ -50,12 +59,19 @@ func codecOf(file *os.File, name string) *codec {
 	return nil
 }
 
-// streamed reads a file from its start, whatever its offset.
+// streamed reads a file from its start, whatever its offset, and unpacks a tar archive in it.
 func streamed(open compression.Decoder) func(*os.File) (io.ReadCloser, error) {
 	return func(file *os.File) (io.ReadCloser, error) {
-		return open(bufio.NewReaderSize(io.NewSectionReader(file, 0, math.MaxInt64), 64<<10))
+		content, err := open(bufio.NewReaderSize(io.NewSectionReader(file, 0, math.MaxInt64), 64<<10))
+		if err != nil {
+			return nil, err
+		}
+		return untarred(content), nil
 	}
 }
+
+// unsupported keeps the bytes of other formats from being taken for lines.
+func unsupported(*os.File) (io.ReadCloser, error) { return nil, errors.ErrUnsupported }
 
 // openZip needs the file's size, since the index is at its end.
 func openZip(file *os.File) (io.ReadCloser, error) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -22,7 +23,7 @@ import (
 // The decision rests on stored checkpoints and the files alone, so a restart at any
 // moment comes to the same result.
 
-// copyFinder recognizes copies of followed files. It is nil unless that is asked for.
+// copyFinder recognizes copies of followed files. It is nil if that is turned off.
 type copyFinder struct {
 	plain  bool // copies that are not compressed count too
 	urgent bool // a copy was found and has its turn before anything waits
@@ -32,6 +33,9 @@ func newCopyFinder(settings topologies.Settings) *copyFinder {
 	mode := strings.ToLower(settings.String("gzipFiles"))
 	if mode != "raw" && mode != "skip" && mode != "read" {
 		settings.Fail("gzipFiles", fmt.Sprintf("%q is not one of raw, skip, read", mode))
+	}
+	if mode == "raw" && !settings.Has("copyTruncate") { // recognizing copies takes decompressing them
+		return nil
 	}
 	if plain := settings.Bool("copyTruncate"); plain || mode == "read" {
 		return &copyFinder{plain: plain}
@@ -97,6 +101,17 @@ func namedAfter(later, original string) bool {
 	return ok && len(name) > len(filepath.Base(original)) && isSeparator(rune(rest[0]))
 }
 
+// rotatedFrom is namedAfter without the names that are as usual for another log, such as
+// app-worker.log, or app.log.1 in the directory of another host.
+func rotatedFrom(later, original string) bool {
+	if !namedAfter(later, original) {
+		return false
+	}
+	dir := filepath.Dir(later)
+	near := dir == filepath.Dir(original) || filepath.Dir(dir) == filepath.Dir(original)
+	return near && (strings.HasPrefix(filepath.Base(later), filepath.Base(original)) || related(later, original))
+}
+
 func isSeparator(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
 
 // origin is the name under which the content of f was last read.
@@ -124,11 +139,17 @@ func (t *taildir) identifyCopy(ctx context.Context, f *tailFile) (isCopy bool, e
 		return true, ignoreEOF(err)
 	}
 	name := filepath.Base(f.path)
-	for _, original := range t.order {
+	unrelated := 0
+	for _, original := range slices.Backward(t.order) {
 		origin := original.origin()
-		named := origin != "" && origin[strings.LastIndexByte(origin, '/')+1] == name[0] && namedAfter(f.path, origin)
+		named := origin != "" && origin[strings.LastIndexByte(origin, '/')+1] == name[0] && rotatedFrom(f.path, origin)
 		if !named && (original.stream == "" || !head.has(original.sent.print)) || original == f || original.gzip != nil || t.hasLeft(original) {
 			continue
+		}
+		if !named {
+			if unrelated++; unrelated > unrelatedMax { // or many logs with one header would take quadratic time
+				continue
+			}
 		}
 		if wait, err := t.waitsFor(f, head, original, named); wait || err != nil {
 			return true, err
@@ -151,6 +172,9 @@ func (t *taildir) identifyCopy(ctx context.Context, f *tailFile) (isCopy bool, e
 func (t *taildir) waitsFor(c *tailFile, head *fileHead, original *tailFile, named bool) (wait bool, err error) {
 	if original.stream == "" && original.looked.IsZero() {
 		original.peek(func() { _ = original.lookAhead() }) // its turn reports errors
+	}
+	if c.predates(original) {
+		return false, nil
 	}
 	print := original.print
 	if original.stream != "" {
@@ -306,5 +330,7 @@ func (t *taildir) takeOver(ctx context.Context, f *tailFile, s *storedStream) er
 	f.bounds = nil
 	t.attach(f, nil, f.pos, 0, tail) // the original's batches may still be on their way
 	f.firstPath, f.fresh = s.path, false
+	f.copiedSize = f.size
+	t.backlog.update(f.stream, func(e *extent) { e.Copy = !f.listed })
 	return t.sendPosition(ctx, f)
 }

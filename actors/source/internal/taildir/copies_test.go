@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/actors/source/internal/taildir"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 	"github.com/sluicehq/sluice/e2e/tier"
 )
@@ -202,8 +203,7 @@ func TestTaildirDoesNotReadAgainWhatItReadBeforeCompression(t *testing.T) {
 // runs, is blocked, or crashes with only some of its batches stored.
 func TestTaildirLosesAndRepeatsNothingUnderLogrotate(t *testing.T) {
 	underLogrotate(t, func(t *testing.T, directives string, w logWriter, rnd *rand.Rand) {
-		tl := newTail(t, `app\.log.*`, joining("gzipFiles", "read", "copyTruncate", fmt.Sprint(strings.Contains(directives, "copytruncate")),
-			"batchSize", fmt.Sprint(1+rnd.IntN(50)), "idleTimeout", fmt.Sprint(20+rnd.IntN(200)))...)
+		tl := newTail(t, `app\.log.*`, joining("batchSize", fmt.Sprint(1+rnd.IntN(50)), "idleTimeout", fmt.Sprint(20+rnd.IntN(200)))...)
 		tl.logrotateAtRandom(directives, w, rnd, 2)
 	})
 }
@@ -308,4 +308,63 @@ func TestTaildirRecognizesACopyByACheckpointOfAnOlderVersion(t *testing.T) {
 	tl.do(os.WriteFile(tl.path("app.log"), []byte("c\n"), 0o644))
 	tl.settings["copyTruncate"] = "true"
 	tl.start().wants("b", "c")
+}
+
+func TestLogsWithTheSameTextArriveWholeWhateverTheirNames(t *testing.T) {
+	tier.Medium(t)
+	tl := newTail(t, `.*\.log`)
+	lines := numbered(0, 1000)
+	tl.write("app.log", textOf(lines))
+	tl.start().wants(lines...)
+	tl.write("app-worker.log", textOf(lines))
+	tl.wants(slices.Repeat(lines, 2)...)
+	for _, name := range []string{"app.log", "app-worker.log"} {
+		tl.do(os.WriteFile(tl.path(name), []byte(name+"\n"), 0o644))
+	}
+	tl.out.WaitRecords(t, 2*len(lines)+2)
+	tl.writeAt("staged", textOf(lines), time.Now())
+	tl.do(os.Rename(tl.path("staged"), tl.path("next-job.log")))
+	tl.out.WaitRecords(t, 3*len(lines)+2)
+}
+
+func TestAnEarlierLogArrivesAlthoughTheLiveOneBeginsWithItsText(t *testing.T) {
+	tl := newTail(t, `.*\.log.*`)
+	tl.writeAt("app.log.1", "started\n", time.Now().Add(-time.Hour))
+	tl.write("app.log", "started\none\n")
+	if taildir.BirthAt(tl.dir) == 0 {
+		t.Skip("the file system has no creation times")
+	}
+	tl.start().wantsOnly("started", "started", "one")
+}
+
+func TestTheLinesOfACopyThatDoesNotMatchNameTheirLog(t *testing.T) {
+	tl := newTail(t, `.*\.log`, joining("fileHeader", "true", "idleTimeout", "20")...)
+	tl.write("app.log", "one\n")
+	tl.start().wants("one")
+	tl.stop()
+	tl.write("app.log", "two\n")
+	tl.rotate("copytruncate", "app.log.1")
+	tl.start().wants("two")
+	if got := tl.out.Records()[0].Headers["file"]; got != tl.path("app.log") {
+		t.Errorf("the file header is %s", got)
+	}
+}
+
+func TestLinesOfAStopAreFoundInALogThatWasMovedOneDirectoryDown(t *testing.T) {
+	tl := newTail(t, `.*\.log`)
+	tl.write("app.log", "one\n")
+	tl.start().wants("one")
+	tl.stop()
+	tl.write("app.log", "two\n")
+	tl.archive("app.log", "old/app.log.1.gz")
+	tl.start().wantsOnly("two")
+}
+
+func TestAFileInAFormatThatCannotBeReadIsAProblemAndNoLines(t *testing.T) {
+	tl := newTail(t, `.*\.log.*`)
+	tl.writeAt("app.log.1.Z", "\x1f\x9d\x90\n", time.Now().Add(-time.Hour))
+	tl.start().wantsNoMore()
+	if p := tl.src.(api.ProblemReporter).Problem(); p == nil || !strings.Contains(p.Reason, "app.log.1.Z") {
+		t.Errorf("the problem is %v", p)
+	}
 }

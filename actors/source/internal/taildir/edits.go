@@ -14,8 +14,8 @@ type positionFacts struct {
 	own        bool // a version of the source's that a crash may have left
 	superseded bool // but the source has certainly written a later one
 	leftBehind bool // left by a source before positionFile changed
-	byOther    bool // written by another source, or only about other logs
-	isDefault  bool // at the path that all agents of a user share
+	foreign    bool // the positions of a second reader, which say nothing of this source
+	byOther    bool // written by a predecessor, or only about other logs
 
 	moved   bool // the last run had another path
 	renamed bool // and that is because the operator replaced a working positionFile
@@ -37,6 +37,8 @@ func (f positionFacts) decide() (_ precedence, reason string) {
 	switch {
 	case f.restored:
 		return ignoreFile, "position file is ignored after a restore"
+	case f.foreign:
+		return ignoreFile, "position file has the positions of another source, which are ignored"
 	case f.newStore:
 		return entriesWin, ""
 	case f.unchanged:
@@ -47,8 +49,6 @@ func (f positionFacts) decide() (_ precedence, reason string) {
 		return checkpointsWin, ""
 	case f.leftBehind:
 		return ignoreFile, "position file is from before positionFile changed"
-	case f.byOther && f.isDefault:
-		return ignoreFile, "another source writes this position file too; give each its own positionFile"
 	case f.byOther:
 		return entriesWin, "position file was written by another source"
 	case !f.sameDir, f.moved && !f.renamed:

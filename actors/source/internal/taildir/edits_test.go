@@ -21,8 +21,9 @@ func TestOnlyAnOperatorsChangeOverrulesTheCheckpoints(t *testing.T) {
 		"file of an image":  {positionFacts{}, entriesWin, true},
 		"new home":          {positionFacts{missing: true, moved: true, sameDir: true}, checkpointsWin, true},
 		"restored":          {positionFacts{restored: true, missing: true, sameDir: true}, ignoreFile, true},
-		"shared default":    {positionFacts{byOther: true, isDefault: true, sameDir: true}, ignoreFile, true},
-		"shared by name":    {positionFacts{byOther: true, sameDir: true}, entriesWin, true},
+		"second reader":     {positionFacts{foreign: true, byOther: true, sameDir: true}, ignoreFile, true},
+		"new second reader": {positionFacts{foreign: true, byOther: true, newStore: true}, ignoreFile, true},
+		"predecessor":       {positionFacts{byOther: true, sameDir: true}, entriesWin, true},
 		"rollback":          {positionFacts{leftBehind: true, moved: true, renamed: true, sameDir: true}, ignoreFile, true},
 	} {
 		if got, reason := c.facts.decide(); got != c.want || (reason != "") != c.logged {

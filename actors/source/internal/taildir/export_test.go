@@ -4,6 +4,8 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"github.com/sluicehq/sluice/actors/source/internal/writers"
 )
 
 // Birth shows tests when a file was made.
@@ -15,6 +17,12 @@ func GiveBirths(born func() int64) (undo func()) {
 	before := birth
 	birth = func(*os.File) int64 { return born() }
 	return func() { birth = before }
+}
+
+// HideWriters has the kernel answer no probe, as for the logs of other users. It returns what undoes that.
+func HideWriters() (undo func()) {
+	probeWriters = func(*os.File) writers.State { return writers.Unknown }
+	return func() { probeWriters = writers.Probe }
 }
 
 func TestMain(m *testing.M) {

@@ -88,6 +88,9 @@ type tailFile struct {
 	restarted  bool   // it was truncated or rewritten in this run
 	fresh      bool   // its stream began at its start
 	holeEnd    int64  // where it was attached, or the end of the NULs there
+	copiedSize int64  // when it was recognized as a copy
+	wholeLines bool   // see idleFile
+	head       []byte // its first markMax bytes, once it has as many
 
 	pos     int64 // everything before is emitted
 	scanned int64 // there is no newline in [pos, scanned)
@@ -104,9 +107,10 @@ type tailFile struct {
 	grew     time.Time // when it was last seen to grow
 	listed   bool      // it matches; if not, it is read to its end and left
 	unlisted time.Time
-	drained  bool // it has left, and was open until then, so no copy has more
-	dirty    bool // something may have to be read
-	failing  bool // the last open or read failed, and that was said
+	recheck  time.Time // when to look for its writer again
+	drained  bool      // it has left, and was open until then, so no copy has more
+	dirty    bool      // something may have to be read
+	failing  bool      // the last open or read failed, and that was said
 
 	rank                         int  // place in the order of reading
 	due, inDrained, inUnfinished bool // which lists of tailSchedule have it

@@ -8,7 +8,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -101,7 +100,7 @@ func (g *gzipContent) measure(file *os.File) error {
 func (g *gzipContent) release() {
 	if g != nil {
 		g.window.Close()
-		g.head = slices.Clone(g.head[:min(len(g.head), 4)]) // the byte order mark is read for each batch
+		g.head = nil
 	}
 }
 

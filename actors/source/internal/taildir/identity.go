@@ -148,7 +148,9 @@ func (t *taildir) findRotated(ctx context.Context, s *storedStream) {
 	var best identity
 	bestFit := fitsNot
 	for f := range t.copiesOf(s, e.Size > int64(s.at[0].Pos)) {
-		if f.id == s.id && f.path == s.path && t.byPath[f.path] != nil { // it has the next log, which may begin alike
+		// The file at that path has the next log, which may begin alike. Where copies are recognized,
+		// nothing says yet that another stream has that.
+		if f.path == s.path && t.byPath[f.path] != nil && (f.id == s.id || t.copies != nil && e.Size <= int64(s.at[0].Pos)) {
 			continue
 		}
 		c, err := f.sample(ctx)

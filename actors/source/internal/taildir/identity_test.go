@@ -71,7 +71,7 @@ func TestTaildirNoticesARewriteBetweenEqualEnds(t *testing.T) {
 	for _, when := range []string{"running", "stopped", "renumbered"} {
 		for _, copies := range []string{"false", "true"} {
 			t.Run(when+" copyTruncate="+copies, func(t *testing.T) {
-				tl := newTail(t, ".*log", "batchSize", "1", "copyTruncate", copies)
+				tl := newTail(t, ".*log", "batchSize", "1").withCopies(copies)
 				tl.write("a.log", head+"\nold\n"+end+"\n")
 				tl.start()
 				want := []string{head, "old", end}

@@ -72,8 +72,19 @@ func (t *taildir) timesAgree(s *storedStream, mtime time.Time) bool {
 
 // mayBeCopy reports whether f, which has the content of s, counts as its copy.
 func (t *taildir) mayBeCopy(f *tailFile, s *storedStream) bool {
-	long := int64(s.at[0].Pos) >= fileio.WindowBytes && len(s.tails) > 0
-	return namedAfter(f.path, s.path) || long || t.timesAgree(s, f.mtime)
+	// Compressing gives a log a later time. A later plain file is a job's next log, however like the last.
+	packed := f.gzip != nil && int64(s.at[0].Pos) >= fileio.WindowBytes && len(s.tails) > 0
+	return rotatedFrom(f.path, s.path) || packed || t.timesAgree(s, f.mtime)
+}
+
+// predates reports whether f was last written before other was created. It is then an earlier log,
+// even if other begins with all of its text.
+func (f *tailFile) predates(other *tailFile) bool {
+	written := f.mtime
+	if f.gzip != nil {
+		written = written.Add(clockSlack)
+	}
+	return written.UnixNano() < other.born && written.Before(other.mtime)
 }
 
 // mayBeShortCopy reports whether f, which begins like s and ends before its position, counts
@@ -81,7 +92,7 @@ func (t *taildir) mayBeCopy(f *tailFile, s *storedStream) bool {
 // checksum of those is of no use, so the times have to agree.
 func mayBeShortCopy(f *tailFile, s *storedStream) bool {
 	age := time.Unix(0, s.mtime).Sub(f.mtime)
-	if namedAfter(f.path, s.path) {
+	if rotatedFrom(f.path, s.path) {
 		return age >= 0 && age < copyAgeMax
 	}
 	return age >= 0 && age < twinWait && s.print.n == printMax && f.born >= s.born

@@ -104,6 +104,7 @@ func (t *taildir) list() error {
 	}
 	t.noteListing(all)
 	t.expireLossReport()
+	t.watch.drainWriters()
 	return nil
 }
 

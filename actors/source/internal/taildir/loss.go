@@ -44,6 +44,14 @@ func (t *taildir) reportLoss(s *storedStream, reached int64) {
 	t.counters.Lost.Add(lines)
 }
 
+// reportArchive reports a rotated tar archive that cannot be read. Nothing tells how many of its lines are new.
+func (t *taildir) reportArchive(path string) {
+	const next = "it must hold one file and be readable for the agent; unpack it, and let filegroups match the logs that are missing"
+	t.losses.reportEnd = time.Now().Add(lossReportTime)
+	t.Report(problemLoss, fmt.Errorf("cannot read tar archive %s, which may have undelivered lines: %s", path, next))
+	t.log.Error("cannot read tar archive, which may have undelivered lines: "+next, "file", path)
+}
+
 // warnOfVanished names the logs that the last run was following and had read to their end, and that
 // no file continues. Nothing tells whether they got more lines, so none count as lost.
 func (t *taildir) warnOfVanished() {

@@ -22,6 +22,9 @@ func (t *taildir) ready(ctx context.Context, f *tailFile) (bool, error) {
 		}
 		return false, nil
 	}
+	if f.stream == "" {
+		t.watchWriters(f)
+	}
 	if f.group.skipGzip && codecOf(f.f, f.path) != nil {
 		if _, err := f.look(time.Now()); err == nil {
 			f.pos, f.scanned = f.size, f.size // so that only a change gives it another turn
@@ -98,6 +101,8 @@ func (t *taildir) begin(f *tailFile) {
 	f.generation, f.split = f.generation+1, false
 	t.book.forget(f.emptyName())
 	f.reset = false
+	f.head = nil
+	f.copiedSize = 0
 	f.restarted = true
 	f.suspect, f.firstPath = suspicion{}, f.path
 	if old == "" {

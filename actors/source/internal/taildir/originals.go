@@ -1,7 +1,6 @@
 package taildir
 
 import (
-	"context"
 	"os"
 	"path/filepath"
 	"slices"
@@ -112,22 +111,6 @@ func (t *taildir) isOfLog(m found, original string) bool {
 		return r.blocked.After(r.checked) // else the source would have seen it uncompressed
 	}
 	return r.formerLogs[original]
-}
-
-// isOfOtherInstance reports whether m is named like app-2.log or app-2.log.gz, and no stream of app.log is in a file with such a name.
-func (t *taildir) isOfOtherInstance(ctx context.Context, m found, original string) bool {
-	name := filepath.Base(original)
-	if indexedName(m.path) != name {
-		return false
-	}
-	files := slices.DeleteFunc(t.inodes.candidates(original, time.Time{}), func(o found) bool {
-		return indexedName(o.path) != name || unpacked(o.path) == o.path && t.matches(o.path)
-	})
-	slices.SortFunc(files, olderFirst)
-	return !slices.ContainsFunc(files[max(0, len(files)-olderMax):], func(o found) bool {
-		c, err := readSample(ctx, o)
-		return err == nil && t.backlog.hasIdentity(c.is)
-	})
 }
 
 // noteFormerLog remembers that path was a log. It may be absent until its writer reopens it.

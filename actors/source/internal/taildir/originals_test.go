@@ -1,6 +1,9 @@
 package taildir_test
 
 import (
+	"archive/tar"
+	"bytes"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -9,8 +12,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 	"github.com/sluicehq/sluice/e2e/tier"
 )
@@ -105,7 +110,7 @@ func TestTheCompressedLogOfAnotherInstanceIsNotRead(t *testing.T) {
 // Log4j 2 renames app.log to app-N.log, and renumbers the older files once it has its maximum.
 func TestLogsThatLog4jRenamesDuringAStopAreDeliveredInOrder(t *testing.T) {
 	for _, option := range []string{"false", "true"} {
-		tl := newTail(t, `(app|zz-last)\.log`, "copyTruncate", option)
+		tl := newTail(t, `(app|zz-last)\.log`).withCopies(option)
 		tl.writeAt("app-1.log", "before the first start\n", time.Now().Add(-time.Hour))
 		tl.write("app.log", "one\n")
 		tl.start().wants("one")
@@ -136,20 +141,70 @@ func TestTheLogOfAnotherInstanceIsNamedAndNotRead(t *testing.T) {
 	tl.restart().wantsNoMore()
 }
 
-func TestATarArchiveOfALogIsNamedAndNotRead(t *testing.T) {
-	for _, name := range []string{"app.log.1.tar.gz", "app.log-20260101.tgz"} {
-		tl := newTail(t, `.*\.log`)
-		tl.runAndRotate()
-		tl.writeAt(name, tl.gzipped("app.log\x00\x00two\n"), time.Now())
-		wantsLogged := tl.captureLog()
-		tl.start().wantsOnly("last")
-		wantsLogged("tar archive is not read", name)
+// tarred is an archive with a file for each text.
+func (tl *tail) tarred(texts ...string) string {
+	files := fstest.MapFS{}
+	for i, text := range texts {
+		files[fmt.Sprint("logs/app.log.", i)] = &fstest.MapFile{Data: []byte(text)}
+	}
+	var b bytes.Buffer
+	archive := tar.NewWriter(&b)
+	tl.do(errors.Join(archive.AddFS(files), archive.Close()))
+	return b.String()
+}
+
+func TestALogThatIsRotatedIntoATarArchiveIsDeliveredOnce(t *testing.T) {
+	for _, pattern := range []string{`.*\.log`, `.*\.log.*`} {
+		tl := newTail(t, pattern)
+		tl.write("app.log", "one\n")
+		tl.start().wants("one")
+		tl.stop()
+		tl.writeAt("app.log.2.tar.gz", tl.gzipped(tl.tarred("one\ntwo\n")), time.Now())
+		tl.writeAt("app.log.1.tar", tl.tarred("six\n"), time.Now())
+		tl.do(os.Remove(tl.path("app.log")))
+		tl.writeAt("app.log", "last\n", time.Now())
+		tl.start().wantsOnly("two", "six", "last")
+		tl.wantsLost(0)
+	}
+}
+
+func TestATarArchiveOfSeveralLogsIsAProblem(t *testing.T) {
+	tl := newTail(t, `.*\.log`)
+	tl.runAndRotate()
+	tl.writeAt("app.log-20260101.tgz", tl.gzipped(tl.tarred("one\n", "two\n")), time.Now())
+	wantsLogged := tl.captureLog()
+	tl.start().wantsNoMore("last")
+	wantsLogged("cannot read tar archive", "app.log-20260101.tgz")
+	if tl.src.(api.ProblemReporter).Problem() == nil {
+		t.Error("the source is healthy")
+	}
+}
+
+func TestTheSeriesOfALogThatWasEmptyAtTheStopIsDelivered(t *testing.T) {
+	for _, suffix := range []string{"", ".gz"} {
+		tl := newTail(t, `(app|zz-last)\.log`)
+		tl.write("app.log", "")
+		tl.do(os.Link(tl.path("app.log"), tl.path("../keeps-the-inode")))
+		tl.start().wantsNoMore()
+		tl.stop()
+		for i, line := range []string{"one\n", "two\n"} {
+			name := fmt.Sprintf("app-%d.log%s", i+1, suffix)
+			tl.write("app.log", line)
+			if suffix == "" {
+				tl.do(os.Rename(tl.path("app.log"), tl.path(name)))
+			} else {
+				tl.archive("app.log", name)
+			}
+			tl.do(os.Chtimes(tl.path(name), time.Time{}, time.Now()))
+		}
+		tl.writeAt("app.log", "last\n", time.Now())
+		tl.start().wantsOnly("one", "two", "last")
 	}
 }
 
 func TestALogThatVanishesDuringAStopIsNamedOnce(t *testing.T) {
 	for _, option := range []string{"false", "true"} {
-		tl := newTail(t, `.*\.log`, "copyTruncate", option)
+		tl := newTail(t, `.*\.log`).withCopies(option)
 		var want []string
 		for _, name := range []string{"deleted", "kept", "packed", "renamed", "truncated"} {
 			tl.write(name+".log", name+"\n")

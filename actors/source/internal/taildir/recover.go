@@ -53,7 +53,7 @@ func (t *taildir) recoverStored(ctx context.Context, s *storedStream) error {
 		t.backlog.end(s.name)
 		return nil
 	}
-	if t.copies != nil && (e.Size == e.Settled || t.followCopy(ctx, s, g)) {
+	if t.copies != nil && t.followCopy(ctx, s, g) {
 		t.backlog.end(s.name)
 		return nil
 	}
@@ -83,7 +83,7 @@ func (t *taildir) awaitsTurn(s *storedStream) bool {
 func (t *taildir) recoverFile(ctx context.Context, f *tailFile, save func(context.Context, *tailFile) error) error {
 	s := f.asStored()
 	reached := max(int64(f.sent.at.Pos), f.holeEnd, t.text.waiting.events[f].end)
-	if t.copies == nil && !f.drained || reached < t.backlog.get(f.stream).Size {
+	if !f.drained || reached < t.backlog.get(f.stream).Size {
 		var err error
 		if reached, err = t.readCopies(ctx, s, f.group, reached); err != nil {
 			return err

@@ -128,6 +128,14 @@ func TestTheRestOfALogIsReadFromXZAndZip(t *testing.T) {
 	}
 }
 
+func TestLogrotateLosesAndRepeatsNoMultilineEventsIfOnlyTheLiveLogMatches(t *testing.T) {
+	tier.Full(t)
+	underLogrotate(t, func(t *testing.T, directives string, w logWriter, rnd *rand.Rand) {
+		tl := newTail(t, `app\.log`, joining("batchSize", fmt.Sprint(1+rnd.IntN(50)), "idleTimeout", fmt.Sprint(20+rnd.IntN(200)))...)
+		tl.logrotateAtRandom(directives, w, rnd, 2)
+	})
+}
+
 func TestLogrotateLosesAndRepeatsNothingWithDefaults(t *testing.T) {
 	underLogrotate(t, func(t *testing.T, directives string, w logWriter, rnd *rand.Rand) {
 		tl := newTail(t, `app\.log`, "batchSize", fmt.Sprint(1+rnd.IntN(50)), "idleTimeout", fmt.Sprint(20+rnd.IntN(200)))

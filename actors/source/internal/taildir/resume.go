@@ -33,11 +33,14 @@ func (t *taildir) load(env api.Env) {
 		}
 	}
 	wrote := fileio.OpenOwnWrites(t.dir, hashesFile)
-	wrote.Shared = isDefaultPositionFile(t.positionFile)
+	wrote.Shared = true
 	t.book = newPositionBook(t.positionFile, t.writeEvery, wrote, t.log)
 	t.book.groups = t.groups
 	t.book.receiptPath = filepath.Join(t.dir, receiptFile)
 	t.book.receipt.Source = env.Agent + "." + env.Name
+	if t.positionSetting != "" {
+		t.claim = newClaim(t.positionFile, t.book.receipt.Source)
+	}
 	t.listed = map[uint64][]position{}
 	for _, p := range t.loadPositions(wrote) {
 		t.listed[p.Inode] = append(t.listed[p.Inode], p)
@@ -116,8 +119,11 @@ func (t *taildir) loadPositions(wrote *fileio.OwnWrites) []position {
 		entries[i].Path = filepath.Clean(entries[i].Path)
 	}
 	aboutOthers := len(entries) > 0 && !slices.ContainsFunc(entries, func(p position) bool { return t.matches(p.Path) })
+	newStore := !wrote.Known && len(t.stored.byName) == 0
+	byOther = byOther && !wrote.Has(text)
+	t.claim.contested = byOther && !t.claim.succeeds(newStore) && !(t.compat && newStore)
 	facts := positionFacts{
-		newStore:   !wrote.Known && len(t.stored.byName) == 0,
+		newStore:   newStore,
 		restored:   wrote.Restored,
 		unhashed:   !wrote.Known,
 		missing:    missing,
@@ -125,8 +131,8 @@ func (t *taildir) loadPositions(wrote *fileio.OwnWrites) []position {
 		own:        wrote.Has(text),
 		superseded: last.Written && last.Hash == wrote.Newest() && last.Hash != now.Hash,
 		leftBehind: wrote.LeftBehind(path, text) || wrote.Inherited(path, text),
-		byOther:    !wrote.Has(text) && (byOther || aboutOthers || wrote.MarkedByOther(path, text)),
-		isDefault:  wrote.Shared,
+		foreign:    t.claim.contested,
+		byOther:    byOther || aboutOthers && !wrote.Has(text),
 		moved:      last.Path != now.Path,
 		renamed:    last.Setting != now.Setting && last.Source == now.Source && last.Written && !last.Shared,
 		sameDir:    last.Dir != "" && last.Dir == dirIdentity(filepath.Dir(last.Path)),
@@ -140,7 +146,7 @@ func (t *taildir) loadPositions(wrote *fileio.OwnWrites) []position {
 		t.precedence = ignoreFile
 	}
 	now.Written = facts.unchanged && last.Written
-	now.Shared = facts.byOther && !facts.newStore || last.Shared && !facts.moved
+	now.Shared = facts.foreign || facts.byOther && !facts.newStore || last.Shared && !facts.moved
 	now.Ignored = t.precedence == ignoreFile
 	if now.Ignored {
 		return nil
@@ -159,6 +165,10 @@ func (t *taildir) announce(facts positionFacts, entries int) precedence {
 	case reason == "":
 	case facts.restored:
 		log.Info(reason + "; reading resumes where the backup was taken")
+	case facts.foreign && t.positionSetting == "": // all sources of a user share the default file
+		log.Info(reason)
+	case facts.foreign:
+		log.Warn(reason + "; a log that this source has not read begins at its start; give each source its own positionFile")
 	case p == fileWins:
 		log.Warn(reason+"; as in Flume, logs resume at its entries, and those without one count as new", "entries", entries, "skipToEnd", t.skipToEnd)
 	case p == entriesWin:

@@ -90,7 +90,11 @@ func (t *taildir) planFile(ctx context.Context, plan *rewind.Plan, f *tailFile, 
 
 // lineStart moves offset back to where its line begins; in UTF-16 and UTF-32, its code unit.
 func (t *taildir) lineStart(f *tailFile, offset int64) (int64, error) {
-	if unit := int64(t.text.charset.Unit()); unit > 1 || offset == 0 {
+	charset, _, err := t.text.encodingOf(f)
+	if charset == nil {
+		return 0, err
+	}
+	if unit := int64(charset.Unit()); unit > 1 || offset == 0 {
 		return offset - offset%unit, nil
 	}
 	from := max(offset-lineSearchMax, 0)

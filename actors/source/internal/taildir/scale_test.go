@@ -48,7 +48,7 @@ func TestTaildirsWorkGrowsNoFasterThanItsFiles(t *testing.T) {
 		measure("rotation", lines)
 		each(func(name string) { tl.do(os.Remove(tl.path(name + ".1"))) })
 		each(func(name string) { tl.do(os.Symlink("nowhere", tl.path(name+".gz"))) })
-		tl.settings["idleTimeout"] = "0"
+		tl.withCopies("false").settings["idleTimeout"] = "0"
 		measure("deletion", func() { tl.waitForgotten(files) })
 		return done
 	}

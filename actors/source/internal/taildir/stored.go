@@ -180,6 +180,10 @@ func (t *taildir) identify(ctx context.Context, f *tailFile) error {
 	if err != nil {
 		return err
 	}
+	if s == nil && t.wasReadRaw(f) {
+		t.log.Info("compressed file was read before, without decompressing it; skipping it", "file", f.path)
+		pos = f.size
+	}
 	if old := t.storedOf(f); s == nil && pos == 0 && len(old) > 0 && !f.restarted { // or else begin has said it
 		t.log.Warn("file was truncated or rewritten while it was not being tailed; reading it from the start",
 			"file", f.path, "read", old[0].at[0].Pos, "size", f.size)
@@ -189,6 +193,7 @@ func (t *taildir) identify(ctx context.Context, f *tailFile) error {
 		return err
 	}
 	t.attach(f, s, pos, pos, tail)
+	f.wholeLines = f.wholeLines || pos > 0
 	t.resumeChecksum(f, s)
 	if s == nil && pos > 0 { // only a checkpoint tells later whether the file was rewritten
 		return t.sendPosition(ctx, f)

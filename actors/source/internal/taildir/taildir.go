@@ -36,6 +36,7 @@ type taildir struct {
 	log      *slog.Logger
 	counters *api.Counters
 	compat   bool
+	lastRun  bool // the source will never run again, so no line may wait for its end
 
 	groups         []*tailGroup
 	batchSize      int
@@ -57,6 +58,7 @@ type taildir struct {
 	dir             string // the source's own folder
 	positionFile    string
 	positionSetting string // see chosenPositionFile
+	claim           claim
 	writeEvery      time.Duration
 
 	stored     storedIndex // until their file is found
@@ -137,7 +139,7 @@ func readTaildir(settings topologies.Settings, env api.Env) (*taildir, error) {
 		backoffStep:    settings.Duration("backoffSleepIncrement"),
 		backoffMax:     settings.Duration("maxBackoffSleep"),
 		cachedMatching: settings.Bool("cachePatternMatching"),
-		text:           newTextReader(settings, env.Counters),
+		text:           newTextReader(settings, env),
 		copies:         newCopyFinder(settings),
 		stored:         newStoredIndex(),
 		backlog:        backlog{streams: map[string]*extent{}},
@@ -190,6 +192,7 @@ func (t *taildir) Run(ctx context.Context, out api.Out) error {
 	if j := t.text.container; j != nil {
 		j.FitBatch(batching.Fit(out, math.MaxInt))
 	}
+	defer t.claim.hold()()
 	t.watch = newTailWatch(t.log)
 	defer t.watch.close()
 	defer t.closeAll()
@@ -354,9 +357,11 @@ func (t *taildir) turn(ctx context.Context, f *tailFile, flush bool) (read int, 
 			t.schedule.retireBy(f.quietSince().Add(t.idle))
 		}
 	}()
+	idleSize := f.size
 	if ok, err := t.ready(ctx, f); !ok || err != nil {
 		return 0, err
 	}
+	flush = flush && f.size == idleSize || f.isCutCopy()
 	t.backlog.grew(f.stream, f.size, f.print)
 	if t.text.container != nil {
 		f.container.Update(f.path) // the container may be removed while its last event waits
@@ -379,6 +384,7 @@ func (t *taildir) turn(ctx context.Context, f *tailFile, flush bool) (read int, 
 		}
 		t.recovered(f)
 		if batch == nil {
+			f.wholeLines = f.wholeLines || !flush && !f.endsInLine()
 			return read, nil
 		}
 		if f.outgrown(t.backlog.get(f.stream).identity, from) || t.text.holeGrew(f, from) {
@@ -429,15 +435,19 @@ func (t *taildir) dress(batch *record.Slab, f *tailFile, from int64) {
 			batch.SetHeader(i, byteOffsetHeader, t.digits)
 		}
 	}
+	path := f.path
+	if !f.listed && f.copiedSize > 0 { // the name of a copy that does not match would mislead a sink
+		path = f.firstPath
+	}
 	if t.text.container != nil {
-		f.container.Update(f.path)
+		f.container.Update(path)
 		f.container.SetHeaders(batch)
 	}
 	for _, h := range f.group.headers {
 		batch.SetCommon(h.key, []byte(h.value))
 	}
 	if t.fileHeaderKey != "" {
-		batch.SetCommon(t.fileHeaderKey, []byte(f.path))
+		batch.SetCommon(t.fileHeaderKey, []byte(path))
 	}
 }
 
@@ -459,49 +469,6 @@ func (t *taildir) recovered(f *tailFile) {
 		f.failing = false
 		t.Report(f.emptyName(), nil)
 	}
-}
-
-// retire closes files that have been idle, after emitting what is left of
-// them, and follows those no more that do not match.
-func (t *taildir) retire(ctx context.Context) error {
-	now, s := time.Now(), &t.schedule
-	if s.nextRetire.IsZero() || now.Before(s.nextRetire) {
-		return nil
-	}
-	s.nextRetire = time.Time{}
-	clear(t.inodes)
-	for _, f := range slices.Clone(t.order) {
-		if f.dirty || f.f == nil && f.listed && f.pos >= f.size {
-			continue // a turn schedules the next look at it
-		}
-		quiet := f.quietSince()
-		if now.Sub(quiet) < t.idle {
-			s.retireBy(quiet.Add(t.idle))
-			continue
-		}
-		if f.f != nil || f.pos < f.size {
-			if _, err := t.turn(ctx, f, true); err != nil {
-				return err
-			}
-			if f.dirty || f.grew.After(quiet) && f.pos < f.size {
-				continue
-			}
-		}
-		if !f.listed {
-			if err := t.leave(ctx, f); err != nil {
-				return err
-			}
-		}
-		f.close()
-		period.IdleFiles.Fired()
-	}
-	t.order = slices.DeleteFunc(t.order, t.hasLeft)
-	s.prune()
-	// Files become idle one after the other; they are retired in groups.
-	if soonest := time.Now().Add(time.Duration(len(t.order)) * 10 * time.Microsecond); !s.nextRetire.IsZero() && s.nextRetire.Before(soonest) {
-		s.nextRetire = soonest
-	}
-	return nil
 }
 
 func (t *taildir) hasLeft(f *tailFile) bool { return t.files[f.id] != f }

@@ -51,6 +51,15 @@ func newTail(t *testing.T, pattern string, more ...string) *tail {
 	return tl
 }
 
+// withCopies("false") recognizes no copies, as in Flume, so a position is forgotten as soon as its file is gone.
+func (tl *tail) withCopies(option string) *tail {
+	if option == "false" {
+		tl.settings["copyTruncate"] = "false"
+		tl.settings["gzipFiles"] = "raw"
+	}
+	return tl
+}
+
 func (tl *tail) start() *tail {
 	tl.t.Helper()
 	tl.out = new(sourcetest.Out)
@@ -239,7 +248,7 @@ func TestTaildirFollowsARenamedFileAndReadsNothingTwice(t *testing.T) {
 }
 
 func TestTaildirReadsARenamedFileAgainWithFlumesDefects(t *testing.T) {
-	tl := newTail(t, `.*log.*`)
+	tl := newTail(t, `.*log.*`).withCopies("false")
 	tl.env.Compat = true
 	tl.start()
 	tl.write("app.log", "one\ntwo\n")
@@ -307,7 +316,7 @@ func TestTaildirGoesOnWhereItWasInAFileThatComesBack(t *testing.T) {
 		{false, 0, 0, "a.log", []string{"one", "three"}}, // nobody knows
 	} {
 		born.Store(c.born)
-		tl := newTail(t, `.*\.log`, "idleTimeout", "50")
+		tl := newTail(t, `.*\.log`, "idleTimeout", "50").withCopies("false")
 		tl.env.Compat = c.compat
 		tl.write("a.log", "one\n")
 		tl.start()
@@ -340,7 +349,7 @@ func TestTaildirGoesOnWhereItWasInAFileThatComesBack(t *testing.T) {
 // A file where the directory was is as unreadable as a directory without
 // permission, also to root.
 func TestTaildirKeepsItsPlaceInFilesWhoseDirectoryCannotBeRead(t *testing.T) {
-	tl := newTail(t, `.*\.log`, "filegroups", "g h", "idleTimeout", "50")
+	tl := newTail(t, `.*\.log`, "filegroups", "g h", "idleTimeout", "50").withCopies("false")
 	other := tl.dir + ".other"
 	tl.settings["filegroups.h"] = other + `/.*\.log`
 	tl.do(os.Mkdir(other, 0o755))
@@ -533,7 +542,7 @@ func TestTaildirCutsALineThatIsTooLongForARecord(t *testing.T) {
 
 // What comes under a stored stream counts as stored up to its position.
 func TestTaildirNeverUsesAStoredStreamForAnotherFile(t *testing.T) {
-	tl := newTail(t, `.*\.log`, "idleTimeout", "30").start()
+	tl := newTail(t, `.*\.log`, "idleTimeout", "30").start().withCopies("false")
 	tl.write("a.log", "one\n")
 	tl.wants("one")
 	tl.stop()
@@ -600,7 +609,7 @@ func TestTaildirSkipsToTheEndOfFilesThatAreThereAtItsFirstStart(t *testing.T) {
 }
 
 func TestTaildirReadsFilesThatComeLaterFromTheirStart(t *testing.T) {
-	tl := newTail(t, ".*log", "skipToEnd", "true", "idleTimeout", "1")
+	tl := newTail(t, ".*log", "skipToEnd", "true", "idleTimeout", "1").withCopies("false")
 	tl.write("a.log", "old\n")
 	tl.start()
 	tl.out.Wait(t, "the checkpoint at the end", func() bool { return len(tl.out.Batches()) > 0 })
@@ -768,7 +777,7 @@ func TestTaildirGoesOnFromFlumesPositionFile(t *testing.T) {
 
 // What comes after idleTimeout may be another file with the inode.
 func TestTaildirForgetsFlumesPositionsOfFilesThatDoNotCome(t *testing.T) {
-	tl := newTail(t, `.*\.log`, "idleTimeout", "50")
+	tl := newTail(t, `.*\.log`, "idleTimeout", "50").withCopies("false")
 	tl.write("a.tmp", "one\ntwo\n")
 	text := fmt.Sprintf(`[{"inode":%d,"pos":4,"file":%q}]`, inode(t, tl.path("a.tmp")), tl.path("a.log"))
 	tl.do(os.WriteFile(tl.settings["positionFile"], []byte(text), 0o644))

@@ -19,6 +19,7 @@ import (
 // so an incomplete one is read again, after a restart as well.
 type textReader struct {
 	charset   *charsets.Charset
+	marked    bool // a byte order mark of UTF-16 or UTF-32 overrides charset
 	dropBOM   bool
 	joiner    *multiline.Joiner    // nil: an event is a line, or container joins them
 	container *containerlog.Joiner // nil unless format = container
@@ -31,8 +32,9 @@ type textReader struct {
 	continued   bool
 }
 
-func newTextReader(settings topologies.Settings, counters *api.Counters) *textReader {
-	r := &textReader{dropBOM: settings.Bool("dropBOM"), counters: counters}
+func newTextReader(settings topologies.Settings, env api.Env) *textReader {
+	r := &textReader{dropBOM: settings.Bool("dropBOM"), counters: env.Counters}
+	r.marked = !settings.Has("inputCharset") && !env.Compat
 	r.waiting = waitingEvents{timeout: multiline.Timeout(settings), events: map[*tailFile]waitingEvent{}}
 	var err error
 	if r.charset, err = charsets.Lookup(settings.String("inputCharset")); err != nil {
@@ -51,19 +53,27 @@ func newTextReader(settings topologies.Settings, counters *api.Counters) *textRe
 			BatchSize: settings.Int("batchSize"), LineBytes: settings.Int("multilineMaxBytes"), Timeout: r.waiting.timeout,
 		})
 		r.joiner = nil
+		r.marked = false
 	}
 	return r
 }
 
+// joins reports whether an event may have several lines.
+func (r *textReader) joins() bool { return r.joiner != nil || r.container != nil }
+
 // next is tailFile.next with the reader's options. With flushEvent, the last whole line
 // of the file ends an event.
 func (r *textReader) next(f *tailFile, batchSize int, flush, flushEvent bool) (batch *record.Slab, cut bool, err error) {
-	joins := r.joiner != nil || r.container != nil
+	joins := r.joins()
 	r.predecessor, r.continued = nil, false
 	if joins {
 		r.predecessor = r.predecessorOf(f)
 	}
-	if r.charset.UTF8() && !r.dropBOM && !joins && f.gzip == nil {
+	charset, skip, err := r.encodingOf(f)
+	if charset == nil {
+		return nil, false, err
+	}
+	if charset.UTF8() && skip == 0 && !joins && f.gzip == nil {
 		return f.next(batchSize, flush)
 	}
 	end := int64(f.bounds.Limit(uint64(f.pos), uint64(f.size)))
@@ -71,10 +81,6 @@ func (r *textReader) next(f *tailFile, batchSize int, flush, flushEvent bool) (b
 		return nil, false, nil
 	}
 	flush = flush || end < f.size || f.gzip != nil
-	charset, skip, err := r.encodingOf(f)
-	if charset == nil {
-		return nil, false, err
-	}
 	if !flush && !flushEvent && r.lineGoesOn(f, charset, end) {
 		return nil, false, nil
 	}
@@ -107,27 +113,6 @@ func (r *textReader) next(f *tailFile, batchSize int, flush, flushEvent bool) (b
 			return nil, false, nil
 		}
 	}
-}
-
-// encodingOf is the character set of f with its byte order, or nil while the file is too
-// short to tell, and how many bytes at f.pos are no text.
-func (r *textReader) encodingOf(f *tailFile) (_ *charsets.Charset, skip int, _ error) {
-	unit := int64(r.charset.Unit())
-	if f.pos > 0 && unit == 1 {
-		return r.charset, 0, nil
-	}
-	head := make([]byte, min(4, f.size))
-	if n, err := f.content().ReadAt(head, 0); n < len(head) {
-		return nil, 0, ignoreEOF(err)
-	}
-	charset, mark := r.charset.Sniff(head)
-	if f.pos > 0 { // inside a code unit, if the position is older than inputCharset
-		return charset, int((unit - f.pos%unit) % unit), nil
-	}
-	if charset != nil && mark == 0 && r.dropBOM {
-		mark = charset.BOM(head)
-	}
-	return charset, mark, nil
 }
 
 // lineGoesOn reports that no line has ended since f was last read. It keeps a very long

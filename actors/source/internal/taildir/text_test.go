@@ -51,11 +51,13 @@ func TestTaildirMakesTheSameEventsHoweverBytesArriveAndWhereverItResumes(t *test
 		"maximum lines": {joining("multilineMaxLines", "2"), "a\n 1\n 2\n 3\n 4\n", []string{"a\n 1", " 2\n 3"}},
 		"maximum bytes": {joining("multilineMaxBytes", "6"), "a\n 1\n 2\n 1234567\n 3\n", []string{"a\n 1", " 2", " 1234567"}},
 		"long lines":    {joining(), "a\n " + long + "\n 1\nb\n", []string{"a\n " + long + "\n 1"}},
-		"BOM stays":     {joining(), "\ufeffa\nb\n", []string{"\ufeffa"}},
-		"BOM":           {[]string{"dropBOM", "true"}, "\ufeffa\xff\n\ufeffb\nc", []string{"a\xff", "\ufeffb"}},
+		"BOM stays":     {joining("dropBOM", "false"), "\ufeffa\nb\n", []string{"\ufeffa"}},
+		"BOM":           {nil, "\ufeffa\xff\n\ufeffb\nc", []string{"a\xff", "\ufeffb"}},
 		"GBK":           {[]string{"inputCharset", "GBK"}, "\xd6\xd0\r\n\xff\n\xd6", []string{"中", "\uFFFD"}},
 		"UTF-16":        {joining("inputCharset", "UTF-16"), encoded(t, "UnicodeLittle", "Ċਊ\r\n 😀\r\nb\nc\n"), []string{"Ċਊ\n 😀", "b"}},
 		"UTF-16BE":      {[]string{"inputCharset", "UTF-16BE", "dropBOM", "true"}, encoded(t, "UTF-16", "Āਊ\nb\nc"), []string{"Āਊ", "b"}},
+		"marked UTF-16": {nil, encoded(t, "UnicodeLittle", "Ċਊ\r\nb\nc"), []string{"Ċਊ", "b"}},
+		"marked UTF-32": {nil, encoded(t, "X-UTF-32LE-BOM", "a\nb\nc"), []string{"a", "b"}},
 		"UTF-32":        {[]string{"inputCharset", "UTF-32"}, encoded(t, "X-UTF-32LE-BOM", "a\nb\nc"), []string{"a", "b"}},
 	} {
 		t.Run(name, func(t *testing.T) {

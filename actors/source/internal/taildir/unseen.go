@@ -40,6 +40,8 @@ type rotations struct {
 	oldPrints [][2]uint64
 	// formerLogs are paths that have had a stream. All are forgotten when they far outnumber the files.
 	formerLogs map[string]bool
+	// emptyLogs has, by path, the logs that the last run left without a stream.
+	emptyLogs map[string][]identity
 	// accounted has the files of the last check that need no other.
 	accounted map[found]bool
 	// unstored are streams that have neither a checkpoint nor a followed file.
@@ -182,6 +184,9 @@ func (t *taildir) findUnseen(ctx context.Context, files []found, starting bool) 
 		}
 		original := t.originalOf(m.path)
 		c, err := readSample(ctx, m)
+		if err == nil && tarSuffix.MatchString(m.path) { // a second file may follow a log that is known
+			_, err = contentSize(ctx, m)
+		}
 		switch {
 		case err == nil && (c.Prefix.Len == 0 || t.isKnown(c, original)):
 			r.accounted[m] = true
@@ -230,8 +235,6 @@ func (t *taildir) accountFor(ctx context.Context, m found, starting bool) bool {
 		return true
 	case t.isOtherFile(c), !starting && !t.isOfLog(m, c.Path):
 	case starting && r.regrouped && len(t.stored.byPath[c.Path]) == 0:
-	case tarSuffix.MatchString(m.path):
-		t.log.Warn("tar archive is not read; it may have lines that were not delivered", "file", m.path, "log", c.Path)
 	case t.isOfOtherInstance(ctx, m, c.Path):
 		t.log.Warn("file is not read, since it seems to be of another log; if it is a rotated one, let filegroups match it", "file", m.path, "log", c.Path)
 	case starting && t.mayBeReadByOthers(c.Path):
@@ -242,16 +245,22 @@ func (t *taildir) accountFor(ctx context.Context, m found, starting bool) bool {
 	case starting && t.skipToEnd:
 		t.warnSkipped(m.path, m.size)
 	default:
-		f := &tailFile{id: m.id, path: m.path, opened: new(int)}
-		f.peek(func() { err = f.measureContent(ctx) })
+		size, err := contentSize(ctx, m)
 		if errors.Is(err, errUnfinished) || m.changed() || ctx.Err() != nil {
 			return false
 		}
-		t.addUnseen(m, c, max(f.size, c.end()))
+		t.addUnseen(m, c, max(size, c.end()))
 		return true
 	}
 	r.finish(c.identity)
 	return true
+}
+
+// contentSize takes a pass over a compressed file. It is 0 for one that cannot be opened.
+func contentSize(ctx context.Context, m found) (size int64, err error) {
+	f := &tailFile{id: m.id, path: m.path, opened: new(int)}
+	f.peek(func() { err = f.measureContent(ctx) })
+	return f.size, err
 }
 
 // inNewDir reports whether the directory of a log was made since the last check. A copied one has new times throughout.
@@ -302,6 +311,10 @@ func (t *taildir) noteUnreadable(m found, original string) {
 }
 
 func (t *taildir) warnUnreadable(m found) {
+	if tarSuffix.MatchString(m.path) {
+		t.reportArchive(m.path)
+		return
+	}
 	t.log.Warn("cannot read rotated log; it may have lines that were not delivered", "file", m.path)
 }
 

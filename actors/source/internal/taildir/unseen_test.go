@@ -130,7 +130,7 @@ func TestLogsThatBeginAlikeAreDeliveredOnceAndInOrder(t *testing.T) {
 				for _, option := range []string{"false", "true"} {
 					t.Run(fmt.Sprint(w.name, " ", how, " ", when, " ", option), func(t *testing.T) {
 						t.Parallel()
-						newTail(t, `.*\.log`, "copyTruncate", option, "batchSize", "10").rotateUnseen(w, how, when)
+						newTail(t, `.*\.log`, "batchSize", "10").withCopies(option).rotateUnseen(w, how, when)
 					})
 				}
 			}
@@ -324,7 +324,7 @@ func TestALogThatIsRotatedJustBeforeItIsFirstReadIsNotTakenForTheNext(t *testing
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
 			tl, w := newTail(t, `app\.log`), logWriters[2]
 			rotated := make(chan struct{})
-			begins := onLog{regexp.MustCompile(fmt.Sprintf(`"tailing file".*\.%d at=0`, c.earlierLogs)), func() {
+			begins := onLog{regexp.MustCompile(fmt.Sprintf(`"tailing file".*app\.log stream.*\.%d at=0`, c.earlierLogs)), func() {
 				tl.rotate("copytruncate", "app.log.2")
 				if !c.staysEmpty {
 					w.write(tl, "short")

@@ -72,10 +72,17 @@ const finalTimeout = 500 * time.Millisecond
 func (w *waitingEvents) expireQuiet(s *tailSchedule) {
 	for f, e := range w.events {
 		if grew := e.deadline.Add(-w.timeout); time.Since(grew) >= finalTimeout {
-			e.expired = true
-			w.events[f] = e
-			s.wake(f)
+			w.expire(f, s)
 		}
+	}
+}
+
+// expire times out the event that waits in f, if there is one.
+func (w *waitingEvents) expire(f *tailFile, s *tailSchedule) {
+	if e, ok := w.events[f]; ok {
+		e.expired = true
+		w.events[f] = e
+		s.wake(f)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/fsnotify/fsnotify"
 
+	"github.com/sluicehq/sluice/actors/source/internal/writers"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
 )
@@ -21,6 +22,7 @@ type tailWatch struct {
 	paths   map[string]bool
 	log     *slog.Logger
 	failing bool
+	writers *writers.Watch // nil until a log is another user's
 }
 
 func newTailWatch(log *slog.Logger) *tailWatch {
@@ -44,6 +46,24 @@ func (w *tailWatch) add(path string) {
 		return
 	}
 	w.paths[path] = true
+}
+
+// addWriters watches who writes in a directory, or to the target of a link.
+func (w *tailWatch) addWriters(path string) {
+	if w.writers == nil {
+		w.writers = writers.NewWatch(func(string) bool { return true })
+	}
+	w.writers.Add(path)
+}
+
+// drainWriters empties the kernel's queue of those events, whose overflow would lose what is known.
+func (w *tailWatch) drainWriters() { w.writersOf("") }
+
+func (w *tailWatch) writersOf(path string) writers.State {
+	if w.writers == nil {
+		return writers.Unknown
+	}
+	return w.writers.Of(path)
 }
 
 // dropped notes that path is gone, so that it can be added again.
@@ -73,6 +93,9 @@ func (w *tailWatch) errors() <-chan error {
 func (w *tailWatch) close() {
 	if w.watcher != nil {
 		w.watcher.Close()
+	}
+	if w.writers != nil {
+		w.writers.Close()
 	}
 }
 
@@ -109,6 +132,7 @@ func (t *taildir) wait(ctx context.Context) error {
 		return t.look(ctx, false)
 	case <-t.flushLines:
 		t.idle = min(t.idle, lastLineIdle)
+		t.lastRun = true
 		s.retireBy(time.Now())
 	case <-t.pollNow:
 		t.text.waiting.expireQuiet(s)

@@ -1,0 +1,106 @@
+package taildir
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/source/internal/writers"
+)
+
+// An idle file that ends inside a line is either finished, or has a writer that will finish the
+// line. Emitting the line too early splits it for good, and waiting only delays it.
+
+const (
+	// reopenIdles is how many idle timeouts a writer that closes its log between writes has to finish a line.
+	reopenIdles = 10
+	// unknownIdles is the same where the kernel does not tell whether a writer has the log open.
+	unknownIdles = 30
+	// recheckMin keeps a tiny idleTimeout from making a busy loop.
+	recheckMin = 100 * time.Millisecond
+)
+
+// probeWriters is replaced by tests, for the logs of other users.
+var probeWriters = writers.Probe
+
+// idleFile is what is known of a file that has not changed for the idle timeout.
+type idleFile struct {
+	writers    writers.State
+	halfLine   bool // it ends inside a line
+	rotated    bool
+	wholeLines bool    // its writer was seen to end a write with a newline
+	idles      float64 // how many idle timeouts ago it was changed
+}
+
+// awaitsWriter reports whether the file must stay followed, with its half line unread.
+func (f idleFile) awaitsWriter() bool {
+	switch {
+	case f.writers == writers.Open:
+		return f.halfLine || f.rotated // nothing tells of more lines in a rotated log that was left
+	case !f.halfLine, f.rotated:
+		return false
+	case f.writers != writers.None:
+		return f.idles < unknownIdles
+	}
+	return f.wholeLines && f.idles < reopenIdles
+}
+
+// awaitsWriter is idleFile.awaitsWriter for f.
+func (t *taildir) awaitsWriter(f *tailFile) (awaits bool) {
+	if t.compat || t.lastRun || f.gzip != nil || f.listed && (f.stream == "" || f.pos >= f.size) {
+		return false
+	}
+	f.peek(func() {
+		idle := idleFile{
+			writers:    probeWriters(f.f),
+			halfLine:   f.endsInLine(),
+			rotated:    !f.listed || f.firstPath != f.path,
+			wholeLines: f.wholeLines,
+			// The file's time may be of another machine's clock, and lie ahead of ours.
+			idles: float64(max(time.Since(f.mtime), time.Since(f.grew))) / float64(max(t.idle, 1)),
+		}
+		if idle.writers == writers.Unknown && f.listed {
+			idle.writers = t.watch.writersOf(f.path)
+		}
+		awaits = idle.awaitsWriter()
+	})
+	return awaits
+}
+
+// endsInLine reports whether the open file f has unread bytes, and no newline at their end.
+func (f *tailFile) endsInLine() bool {
+	const unitMax = 4 // of UTF-32
+	end := make([]byte, min(max(f.size-f.pos, 0), unitMax))
+	if n, _ := f.content().ReadAt(end, f.size-int64(len(end))); n == 0 {
+		return false
+	}
+	return !bytes.HasSuffix(bytes.TrimRight(end, "\x00"), []byte("\n"))
+}
+
+// isCutCopy reports whether f is a copy that ends inside a line. No writer will finish that one.
+func (f *tailFile) isCutCopy() bool {
+	if f.gzip != nil || f.copiedSize != f.size || !f.endsInLine() {
+		return false
+	}
+	info, err := f.f.Stat()
+	return err == nil && info.Size() == f.size
+}
+
+// watchWriters follows the writers of the open file f if it is another user's. The kernel
+// answers a probe only to the owner.
+func (t *taildir) watchWriters(f *tailFile) {
+	info, err := f.f.Stat()
+	if err != nil || !f.listed {
+		return
+	}
+	if st, ok := info.Sys().(*syscall.Stat_t); ok && int(st.Uid) == os.Geteuid() {
+		return
+	}
+	if link, err := os.Lstat(f.path); err == nil && !link.Mode().IsRegular() {
+		t.watch.addWriters(f.path) // the directory's events say nothing of a link's target
+		return
+	}
+	t.watch.addWriters(filepath.Dir(f.path))
+}
