@@ -19,8 +19,6 @@ type extent struct {
 	Data      json.RawMessage `json:"data"` // of the checkpoint at Settled
 	Size      int64           `json:"size"`
 	LineBytes int64           `json:"lineBytes,omitempty"` // the average of a sample
-	// Copy says that its file is a copy that does not match. Until it has a checkpoint, its original's stream stands for it.
-	Copy bool `json:"copy,omitempty"`
 
 	sent     int64 // on its way to Emit
 	taken    int64 // by Emit, in this run

@@ -59,7 +59,7 @@ func (t *taildir) loadBacklog() {
 			t.log.Warn("position file was cleared and skipToEnd is set; skipping unread lines", "file", e.asStored().path, "bytes", e.Size-e.Settled)
 			continue
 		}
-		if s := e.asStored(); t.checkpoints[s.name] == nil && !e.Copy && s.path != "" && t.groupOfStream(s) != nil {
+		if s := e.asStored(); t.checkpoints[s.name] == nil && s.path != "" && t.groupOfStream(s) != nil {
 			t.lives[s.id.Inode] = max(t.lives[s.id.Inode], s.generation+1)
 			t.addUnstored(s)
 		}

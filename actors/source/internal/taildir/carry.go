@@ -217,3 +217,33 @@ func (t *taildir) awaitKept(at api.Checkpoint, g *tailGroup) {
 		w.next = e.deadline
 	}
 }
+
+// keptOf is the stand-in for the kept event of a stream, or nil.
+func (t *taildir) keptOf(stream string) *tailFile {
+	for f := range t.text.waiting.events {
+		if f.stream == keptPrefix+stream {
+			return f
+		}
+	}
+	return nil
+}
+
+// dropKept forgets the kept event of the rotated copy f if f is about to yield it again, as after
+// a crash between the two checkpoints of keepWaiting.
+func (t *taildir) dropKept(ctx context.Context, f *tailFile) error {
+	kept := t.keptOf(f.stream)
+	if kept == nil || kept.pos < f.pos {
+		return nil
+	}
+	delete(t.text.waiting.events, kept)
+	return t.forgetStream(ctx, kept.stream)
+}
+
+// mayKeepLastEvent reports whether the live log may continue the last event of the rotated copy f.
+func (t *taildir) mayKeepLastEvent(f *tailFile) bool {
+	if t.copies == nil || !t.text.joins() || f.gzip != nil || t.byPath[f.path] == nil || t.keptOf(f.stream) != nil {
+		return false
+	}
+	comesBetween := func(s *storedStream) bool { return s.path == f.path }
+	return !slices.ContainsFunc(t.rotations.unstored, comesBetween) && !f.endsInLine()
+}

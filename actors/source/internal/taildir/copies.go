@@ -331,6 +331,5 @@ func (t *taildir) takeOver(ctx context.Context, f *tailFile, s *storedStream) er
 	t.attach(f, nil, f.pos, 0, tail) // the original's batches may still be on their way
 	f.firstPath, f.fresh = s.path, false
 	f.copiedSize = f.size
-	t.backlog.update(f.stream, func(e *extent) { e.Copy = !f.listed })
 	return t.sendPosition(ctx, f)
 }

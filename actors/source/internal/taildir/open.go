@@ -67,7 +67,7 @@ func (t *taildir) ready(ctx context.Context, f *tailFile) (bool, error) {
 			return false, nil
 		}
 	}
-	if f.stream == "" && !f.listed && t.copies == nil && codecOf(f.f, f.path) != nil {
+	if f.stream == "" && !f.listed && !t.readsPacked(f) && codecOf(f.f, f.path) != nil {
 		f.scanned = f.size // a compressed log has taken the inode of a closed one
 		return false, nil
 	}
@@ -89,6 +89,11 @@ func (t *taildir) ready(ctx context.Context, f *tailFile) (bool, error) {
 		t.expect(f, 0)
 	}
 	return f.stream != "", nil
+}
+
+// readsPacked reports whether f, which does not match, is read although it is compressed: only if it has been before.
+func (t *taildir) readsPacked(f *tailFile) bool {
+	return t.copies != nil && (f.gzip != nil && f.stream != "" || f.stream == "" && len(t.storedOf(f)) > 0)
 }
 
 // begin starts f from 0 in a new stream: it was truncated, or its inode holds

@@ -206,7 +206,17 @@ func (t *taildir) readsAnyway(id fileio.FileID, path string, packed bool) bool {
 		return false
 	}
 	f := t.files[id]
-	return t.matches(path) || f != nil && (f.f != nil || f.path == path)
+	switch {
+	case t.matches(path):
+		return true
+	case f == nil, f.f == nil && f.path != path:
+		return false
+	}
+	reads := !packed || f.listed
+	if !reads {
+		f.peek(func() { reads = t.readsPacked(f) }) // for its birth
+	}
+	return reads
 }
 
 // copiesOf yields the files that begin like s and may have been made from its file. Each is open meanwhile.
@@ -311,13 +321,18 @@ func (t *taildir) readRest(ctx context.Context, c *tailFile, s *storedStream) er
 		pos: int64(pos), scanned: int64(pos), holeEnd: int64(pos), bounds: bounds, window: fileio.NewReadWindow(tail),
 	}
 	f.remember()
+	if err := t.dropKept(ctx, f); err != nil {
+		return err
+	}
 	t.backlog.grew(s.name, f.size, s.print)
 	t.showRecovering(f)
 	defer t.showRecovering(nil)
+	defer delete(t.text.waiting.events, f)
+	flush := !t.mayKeepLastEvent(f)
 	for err == nil {
 		_ = t.text.skipHole(f) // reading meets the same error
 		from := f.pos
-		batch, cut, readErr := t.text.next(f, t.batchSize, true, true)
+		batch, cut, readErr := t.text.next(f, t.batchSize, flush, flush)
 		if err = readErr; batch == nil {
 			break
 		}
@@ -327,6 +342,12 @@ func (t *taildir) readRest(ctx context.Context, c *tailFile, s *storedStream) er
 		batch.SetTime(time.Now().UnixMilli())
 		t.dress(batch, f, from)
 		if err := t.send(ctx, batch, f.checkpoint()); err != nil {
+			return err
+		}
+	}
+	if err == nil && !flush {
+		f.markSent()
+		if err := t.keepWaiting(ctx, f); err != nil {
 			return err
 		}
 	}

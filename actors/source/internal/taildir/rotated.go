@@ -67,7 +67,7 @@ func (t *taildir) groupOfStream(s *storedStream) *tailGroup {
 }
 
 // followCopy looks beside the file of s for a copy with lines that were not read, and gives it the
-// next turn. One whose name does not match is left to readCopies, unless an event may span the rotation.
+// next turn. One whose name does not match is left to readCopies.
 func (t *taildir) followCopy(ctx context.Context, s *storedStream, g *tailGroup) bool {
 	t.findRotated(ctx, s)
 	dir := filepath.Dir(s.path)
@@ -109,16 +109,15 @@ func (t *taildir) laterFiles(dir string, s *storedStream) (files []found, vanish
 	since := time.Unix(0, s.mtime).Add(-clockSlack)
 	var packed []found
 	for _, m := range t.inodes.read(dir).files {
-		if !m.mtime.After(since) || m.path == s.path || !rotatedFrom(m.path, s.path) && !t.timesAgree(s, m.mtime) {
+		if !m.mtime.After(since) || m.path == s.path || !t.matches(m.path) || !rotatedFrom(m.path, s.path) && !t.timesAgree(s, m.mtime) {
 			continue
 		}
 		head, err := t.inodes.head(dir, m)
 		switch vanished = vanished || vanishedBy(err); {
 		case !head.has(s.print):
-		case !t.matches(m.path) && !t.text.joins():
 		case head.packed:
 			packed = append(packed, m)
-		case t.copies.plain || !t.matches(m.path) && related(m.path, s.path):
+		case t.copies.plain:
 			files = append(files, m)
 		}
 	}

@@ -435,19 +435,15 @@ func (t *taildir) dress(batch *record.Slab, f *tailFile, from int64) {
 			batch.SetHeader(i, byteOffsetHeader, t.digits)
 		}
 	}
-	path := f.path
-	if !f.listed && f.copiedSize > 0 { // the name of a copy that does not match would mislead a sink
-		path = f.firstPath
-	}
 	if t.text.container != nil {
-		f.container.Update(path)
+		f.container.Update(f.path)
 		f.container.SetHeaders(batch)
 	}
 	for _, h := range f.group.headers {
 		batch.SetCommon(h.key, []byte(h.value))
 	}
 	if t.fileHeaderKey != "" {
-		batch.SetCommon(t.fileHeaderKey, []byte(path))
+		batch.SetCommon(t.fileHeaderKey, []byte(f.path))
 	}
 }
 
