@@ -81,14 +81,14 @@ func writtenOutsideASCII(c component) string {
 	})
 }
 
-// extension finds a property that Flume lacks, unless it has its default.
+// extension finds a property that Flume lacks, if it is set to do what Flume does not.
 func extension(c component) string {
 	for _, name := range []string{
 		"multiline", "multiline.preset", "recursive", "inputCharset", "dropBOM", "format", "copyTruncate", "gzipFiles", "splitAtNul",
 		"timeField", "batchFormat", "eventFormat", "documentId", "deadLetter.afterFailures",
 	} {
 		p, known := c.kind.Property(name)
-		if known && strings.HasPrefix(p.Note, "sluice only") && !strings.EqualFold(c.String(name), p.Default) {
+		if known && c.Has(name) && strings.HasPrefix(p.Note, "sluice only") && !strings.EqualFold(c.String(name), p.DefaultFor(true)) {
 			return name
 		}
 	}

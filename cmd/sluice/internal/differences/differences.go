@@ -44,9 +44,9 @@ type section struct {
 var sections = sync.OnceValue(func() []section {
 	return []section{
 		{"Configuration", []kinds.Category{kinds.Source, kinds.Channel, kinds.Sink}, ofConfiguration()},
-		{"Sources", []kinds.Category{kinds.Source}, slices.Concat(ofAllSources(), ofFileSources(), ofNetworkSources())},
-		{"Channels", []kinds.Category{kinds.Channel}, ofChannels()},
-		{"Sinks", []kinds.Category{kinds.Sink}, slices.Concat(ofPaths(), ofFiles(), ofOtherSinks())},
+		{"Sources", []kinds.Category{kinds.Source}, slices.Concat(ofAllSources(), ofKafkaSource(), ofFileSources(), ofWholeMessages(), ofNetworkSources())},
+		{"Channels", []kinds.Category{kinds.Channel}, slices.Concat(ofKafkaChannel(), ofChannels())},
+		{"Sinks", []kinds.Category{kinds.Sink}, slices.Concat(ofPaths(), ofFiles(), ofKafkaSink(), ofOtherSinks())},
 		{"Sink groups", []kinds.Category{kinds.Processor}, ofGroups()},
 		{"Defaults of sources", []kinds.Category{kinds.Source}, ofDefaults(kinds.Source, kinds.Interceptor, kinds.Deserializer, kinds.Handler)},
 		{"Defaults of channels", []kinds.Category{kinds.Channel}, ofDefaults(kinds.Channel)},

@@ -243,4 +243,88 @@ var examples = map[string]struct{ meets, avoids string }{
 	"a body that `serializer.regex` does not match": {
 		"k.type=hbase k.serializer=regex k.serializer.regex=(a)", "k.type=hbase",
 	},
+	"a stop during which retention passes the position, or partitions or topics appear": {
+		"r.type=org.apache.flume.source.kafka.KafkaSource", "r.type=org.apache.flume.source.kafka.KafkaSource r.kafka.consumer.auto.offset.reset=earliest",
+	},
+	"tombstones, record headers and timestamps on their way to a Kafka sink or channel, or to another agent": {
+		"k.kafka.bootstrap.servers=localhost:1 k.kafka.topic=u k.type=kafka r.type=org.apache.flume.source.kafka.KafkaSource", "r.type=org.apache.flume.source.kafka.KafkaSource",
+	},
+	"another topology of the node reads the same topic in the default group, for other sinks": {
+		"r.type=org.apache.flume.source.kafka.KafkaSource", "r.type=org.apache.flume.source.kafka.KafkaSource r.kafka.consumer.group.id=g",
+	},
+	"a stop during which retention passes the position, or partitions appear": {
+		"c.type=kafka c.kafka.consumer.auto.offset.reset=latest", "c.type=kafka",
+	},
+	"the header `topic` that a Kafka source has set": {
+		"r.type=org.apache.flume.source.kafka.KafkaSource k.type=kafka k.kafka.bootstrap.servers=localhost:1 k.kafka.topic=u", "k.type=kafka k.kafka.bootstrap.servers=localhost:1 k.kafka.topic=u",
+	},
+	"a position file that another sluice source wrote": {
+		"taildir", "",
+	},
+	"an idle file ends inside a line": {
+		"taildir", "",
+	},
+	"a file with the byte order mark of UTF-16 or UTF-32": {
+		"taildir", "taildir r.inputCharset=UTF-8",
+	},
+	"a compressed file or an archive": {
+		"spooldir", "spooldir r.deserializer=blob",
+	},
+	"a second source on the same files": {
+		"spooldir", "",
+	},
+	"a command is killed within a line": {
+		"exec", "",
+	},
+	"a connection ends within a line": {
+		"r.type=netcat", "exec",
+	},
+	"a datagram of several lines": {
+		"r.type=netcatudp", "",
+	},
+	"a NUL byte at the end of a datagram": {
+		"r.type=syslogudp", "",
+	},
+	"`kafka.consumer.isolation.level` is not set": {
+		"r.type=org.apache.flume.source.kafka.KafkaSource", "r.type=org.apache.flume.source.kafka.KafkaSource r.kafka.consumer.isolation.level=read_committed",
+	},
+	"`kafka.producer.enable.idempotence` is not set": {
+		"k.kafka.bootstrap.servers=localhost:1 k.kafka.topic=u k.type=kafka", "k.kafka.bootstrap.servers=localhost:1 k.kafka.topic=u k.type=kafka k.kafka.producer.enable.idempotence=false",
+	},
+	"`kafka.producer.acks` is not set": {
+		"k.kafka.bootstrap.servers=localhost:1 k.kafka.topic=u k.type=kafka", "k.kafka.bootstrap.servers=localhost:1 k.kafka.topic=u k.type=kafka k.requiredAcks=1",
+	},
+	"`onInvalid` of the interceptor `search_replace` is not set": {
+		"r.interceptors=i i.searchPattern=a i.type=search_replace", "r.interceptors=i i.searchPattern=a i.type=search_replace i.onInvalid=keep",
+	},
+	"`maxLineLength` of the deserializer `line` is not set": {
+		"spooldir", "spooldir r.deserializer.maxLineLength=100",
+	},
+	"`dropBOM` of the deserializer `line` is not set": {
+		"spooldir", "spooldir r.deserializer.dropBOM=false",
+	},
+	"`max-line-length` is not set": {
+		"r.type=netcat", "r.max-line-length=100",
+	},
+	"`eventSize` is not set": {
+		"r.type=syslogtcp", "r.type=syslogtcp r.eventSize=100",
+	},
+	"`splitAtNul` is not set": {
+		"r.type=syslogtcp", "r.type=syslogtcp r.splitAtNul=false",
+	},
+	"`count.rows` is not set": {
+		"r.type=sql", "r.type=sql r.count.rows=true",
+	},
+	"`check.sequence` is not set": {
+		"r.type=sql", "r.type=sql r.check.sequence=false",
+	},
+	"`dropBOM` is not set": {
+		"taildir", "taildir r.dropBOM=false",
+	},
+	"`copyTruncate` is not set": {
+		"taildir", "taildir r.copyTruncate=false",
+	},
+	"`gzipFiles` is not set": {
+		"taildir", "taildir r.gzipFiles=skip",
+	},
 }

@@ -45,7 +45,7 @@ func ofAllSources() []difference {
 		{
 			when:   "a pattern with look-around, back references or possessive quantifiers takes over a second",
 			flume:  "go on matching",
-			sluice: "passes the event unchanged",
+			sluice: "makes a dead letter",
 			at:     setting(`interceptors\.[^.]+\.(regex|searchPattern)`, `\(\?(<?[=!]|>)|\\[1-9k]|[*+?}]\+`),
 		},
 		{
@@ -271,7 +271,7 @@ func ofNetworkSources() []difference {
 			at:     always,
 		},
 		{
-			kinds:    "syslogtcp",
+			kinds:    "syslogtcp multiport_syslogtcp",
 			when:     "octet counting",
 			flume:    "take the count for text",
 			sluice:   "splits messages by it",
