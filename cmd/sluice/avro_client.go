@@ -15,8 +15,9 @@ func newAvroClient() *cobra.Command {
 exits when the agent has acknowledged them all. It takes the flags of flume-ng avro-client.
 Compressed files are decompressed; archives are refused.
 
-With --dirname, each file is renamed to NAME.COMPLETED once it is sent. If sending fails, the
-error names the first unacknowledged line and the exit code is 1.`,
+With --dirname, each file is renamed to NAME.COMPLETED once it is sent. A file that is still
+open for writing is left for a later run. If sending fails, the error names the first
+unacknowledged line and the exit code is 1.`,
 		Example: `  sluice avro-client -H collector -p 4141 -F app.log
   sluice avro-client -P collectors.properties --dirname /var/spool/app`,
 		Args: cobra.NoArgs,

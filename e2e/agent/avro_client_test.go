@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -46,6 +47,15 @@ a.sinks.k.channel = c
 	headers, hosts := write("headers", "shop = berlin\n"), write("hosts", fmt.Sprintf("hosts = h1 h2\nhosts.h1 = %s\nhosts.h2 = %s:%s\n", nobody, host, number))
 	gzipped := string(compression.Gzip.Append(nil, []byte("four\n")))
 	file, spool := write("lines", "one\ntwo\r\nthree"), filepath.Dir(write("spool/a", gzipped))
+
+	unfinished := write("spool/b", "")
+	if runtime.GOOS == "linux" { // only Linux tells of writers
+		writer, err := os.OpenFile(unfinished, os.O_WRONLY, 0)
+		harness.Must(t, err)
+		defer func() { _ = writer.Close() }()
+		_, err = writer.WriteString("half a li")
+		harness.Must(t, err)
+	}
 
 	stdout, stderr, code := harness.Call(t, "avro-client", "-H", host, "-p", number, "-F", file)
 	if code != 1 || !strings.Contains(stderr, "lines: line 1 and later lines") {

@@ -2,10 +2,6 @@
 
 package writers
 
-import "os"
-
-func Probe(*os.File) State { return Unknown }
-
 // Watch knows nothing where there is no inotify.
 type Watch struct{}
 

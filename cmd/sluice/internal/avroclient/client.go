@@ -21,6 +21,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/filelease"
 	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -165,6 +166,10 @@ func (c *avroClient) sendDir(ctx context.Context, dir string) error {
 	})
 	for _, f := range files {
 		path := filepath.Join(dir, f.Name())
+		if isBeingWritten(path) { // once renamed, the rest would never be sent
+			_, _ = fmt.Fprintf(c.notes, "%s: still open for writing; left for a later run\n", path)
+			continue
+		}
 		if err := c.sendFile(ctx, path); err != nil {
 			return err
 		}
@@ -173,6 +178,17 @@ func (c *avroClient) sendDir(ctx context.Context, dir string) error {
 		}
 	}
 	return nil
+}
+
+// isBeingWritten leaves errors to sendFile.
+func isBeingWritten(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = f.Close() }() // read only
+	open, _ := filelease.HasWriter(f)
+	return open
 }
 
 func (c *avroClient) sendFile(ctx context.Context, path string) error {
