@@ -95,9 +95,11 @@ func dlqCount(query url.Values, name string) (int, error) {
 	return n, nil
 }
 
+func asksUnredacted(query url.Values) bool { return query.Get("unredacted") == "true" }
+
 // auditReading records which letters a request reads, and whether it asks for unmasked events.
 func auditReading(w http.ResponseWriter, query url.Values, letters DeadLetterSelection) (unredacted bool) {
-	unredacted = query.Get("unredacted") == "true"
+	unredacted = asksUnredacted(query)
 	auditAs(w, struct {
 		DeadLetterSelection
 		Unredacted bool `json:"unredacted,omitempty"`

@@ -23,6 +23,8 @@ const relayTimeout = 30 * time.Second
 // forwarding is the audit log's detail on the node that passed a request on.
 type forwarding struct {
 	To string `json:"forwardedTo"`
+	// Unredacted is recorded here too, since an edge host has no audit log.
+	Unredacted bool `json:"unredacted,omitempty"`
 }
 
 // forwardable has the node that ?node= names answer a route. The caller's role is checked
@@ -55,7 +57,7 @@ func forwardable(closing context.Context, peers *peerhttp.Network, to route) rou
 }
 
 func forward(closing context.Context, w http.ResponseWriter, r *http.Request, to string, do func(context.Context, peerhttp.Request) (*http.Response, error)) {
-	auditAs(w, forwarding{to})
+	auditAs(w, forwarding{to, asksUnredacted(r.URL.Query())})
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		refuseBody(w, err)

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -50,5 +51,17 @@ func TestAnswersHaveAWriteDeadline(t *testing.T) {
 		if s.handler.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "http://localhost"+path, nil)); !w.limited {
 			t.Errorf("%s: a client that stops reading would hold the answer (%d) for ever", path, w.Code)
 		}
+	}
+}
+
+// An edge host has no audit log, so the node that forwards to it must record the request.
+func TestAForwardedRequestForUnmaskedLettersIsAuditedAsSuch(t *testing.T) {
+	w := &response{ResponseWriter: httptest.NewRecorder()}
+	r := httptest.NewRequest(http.MethodGet, "/api/v1/dlq/letters?node=web-1&unredacted=true", nil)
+	forward(t.Context(), w, r, "web-1", func(context.Context, peerhttp.Request) (*http.Response, error) {
+		return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody}, nil
+	})
+	if detail := w.event("GET /api/v1/dlq/letters", true).Detail; !strings.Contains(detail, `"unredacted":true`) {
+		t.Errorf("the audit line has %s", detail)
 	}
 }
