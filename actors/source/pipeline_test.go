@@ -41,3 +41,11 @@ func TestEventsThatAFullQueueDiscardsAtAStopCountAsLost(t *testing.T) {
 		t.Errorf("the lost events also count as dead letters: %v", letters)
 	}
 }
+
+func BenchmarkCountingABatchForAnInterceptor(b *testing.B) {
+	e := &emitter{Spec: &Spec{}, letters: &deadLetters{names: []string{"fields"}}}
+	b.ReportAllocs()
+	for b.Loop() {
+		e.countRejections(0, 100, 0, "")
+	}
+}

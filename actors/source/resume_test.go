@@ -37,7 +37,7 @@ func (s *stage) letters(t *testing.T) (letters []deadletter.Letter) {
 	return letters
 }
 
-// through runs a source with the chain, which gets body and redrives the letters.
+// through runs a source with the chain, which gets the bodies and then redrives the letters.
 func through(t *testing.T, chain string, bodies []string, redriven ...deadletter.Letter) (delivered []string, letters []deadletter.Letter, err error) {
 	onStage(t, func(t *testing.T, s *stage) {
 		c := s.fileChannel("c1", 10)
@@ -85,6 +85,7 @@ func TestARedrivenLetterPassesEachInterceptorOnce(t *testing.T) {
 		"a passed one masks more":    {event, "a=redact,fields:user b=" + broken, "a=redact,fields:user;pin b=" + fixed, false},
 		"a passed parse is replaced": {line, "p=" + goodParse + " b=" + broken, "q=" + goodParse + ",types.status:int b=" + fixed, true},
 		"a line is hashed after all": {line, "p=" + badParse + ",onInvalid:deadletter a=" + hashing, "p=" + goodParse + " a=" + hashing, true},
+		"redact rejects the line":    {line, "p=" + badParse + " a=" + hashing, "p=" + goodParse + " a=" + hashing, false},
 		"a marked line is parsed":    {line, "p=" + badParse + " b=" + broken + " a=" + hashing, "p=" + goodParse + " b=" + fixed + " a=" + hashing, true},
 	} {
 		t.Run(name, func(t *testing.T) {
