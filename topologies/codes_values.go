@@ -105,7 +105,7 @@ Use a channel of type file if that is too many.`,
 Two components use the same directory or file.
 
 Two sinks that write into one directory can choose the same file name, two sources
-that consume one directory compete for its files, and two taildir sources with one
+cannot consume the same files of one directory, and two taildir sources with one
 position file overwrite each other's positions. Give each its own.`,
 
 	"SL0333": `
@@ -305,7 +305,8 @@ An agent of a cluster has placement: any (the cluster chooses a node, and anothe
 when that one is lost), every (one on each node) or node=NAME (there and nowhere
 else). With placement any, instances: 3 runs three copies, each on a different
 node. An agent with a file channel stays on the node that has the channel's
-content.
+content. One that reads a spoolDir in HDFS or S3 has a single instance, since each
+would deliver the same files.
 
 With placement: hosts role=web,dc!=ams it runs on every edge host with such
 labels. Only its sinks can use this-node:9092.

@@ -232,9 +232,7 @@ var deserializers = []*Kind{
 				Flume:   &FlumeDefault{"2048", "split a line at 2,048 characters"},
 				Meaning: "The longest line; a longer one becomes several events."},
 			{Name: "outputCharset", Type: Charset, Default: "UTF-8", Meaning: "The character set of the bodies."},
-			{Name: "dropBOM", Type: Bool, Default: "true", Support: Noted, Note: "sluice only",
-				Flume:   &FlumeDefault{"false", "leave a byte order mark in a file's first event"},
-				Meaning: "Whether a byte order mark at the start of a file is dropped."},
+			dropBOM,
 		}, multiline),
 	},
 	{
