@@ -92,7 +92,7 @@ func (t *taildir) list() error {
 	t.order = order
 	clear(t.byPath)
 	for i, f := range order {
-		if f.rank >= 0 || f.listed { // an adopted file is older than any that matches
+		if f.rank >= 0 || f.listed && f.stream != "" { // an adopted file, or a copy before its turn, comes first
 			f.rank = i
 		}
 		if f.listed {
