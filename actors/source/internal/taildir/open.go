@@ -91,9 +91,16 @@ func (t *taildir) ready(ctx context.Context, f *tailFile) (bool, error) {
 	return f.stream != "", nil
 }
 
-// readsPacked reports whether f, which does not match, is read although it is compressed: only if it has been before.
+// readsPacked reports whether f, which no listing has, is read although it is compressed: if it
+// has been before, or if it matches and followCopy has found it first.
 func (t *taildir) readsPacked(f *tailFile) bool {
-	return t.copies != nil && (f.gzip != nil && f.stream != "" || f.stream == "" && len(t.storedOf(f)) > 0)
+	switch {
+	case t.copies == nil:
+		return false
+	case f.stream != "":
+		return f.gzip != nil
+	}
+	return t.matches(f.path) || len(t.storedOf(f)) > 0
 }
 
 // begin starts f from 0 in a new stream: it was truncated, or its inode holds
