@@ -106,7 +106,8 @@ Two components use the same directory or file.
 
 Two sinks that write into one directory can choose the same file name, two sources
 cannot consume the same files of one directory, and two taildir sources with one
-position file overwrite each other's positions. Give each its own.`,
+position file overwrite each other's entries, which Flume or an edit would need.
+Give each its own.`,
 
 	"SL0333": `
 An exec source runs a command with sluice's privileges.

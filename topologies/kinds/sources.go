@@ -64,7 +64,7 @@ var sources = []*Kind{
 			Property{Name: "byteOffsetHeader", Type: Bool, Default: "false", Meaning: "Whether the header byteoffset tells where the line begins in its file."},
 			Property{Name: "fileHeader", Type: Bool, Default: "false", Meaning: "Whether a header holds the absolute path of the file."},
 			Property{Name: "fileHeaderKey", Type: String, Default: "file", Meaning: "The name of the header for the path."},
-			Property{Name: "idleTimeout", Type: Duration, Unit: "ms", Default: "120000", Min: 0, Max: maxLong, Meaning: "After how long without growth a file is closed; a last line without newline is then emitted."},
+			Property{Name: "idleTimeout", Type: Duration, Unit: "ms", Default: "120000", Min: 0, Max: maxLong, Meaning: "After how long without growth a file is closed; a last line without newline is then emitted, unless its writer may still finish it."},
 			Property{Name: "writePosInterval", Type: Duration, Unit: "ms", Default: "3000", Min: 1, Max: maxLong, Meaning: "How often the position file is written."},
 			Property{Name: "backoffSleepIncrement", Type: Duration, Unit: "ms", Default: "1000", Min: 0, Max: maxLong, Meaning: "Backoff increment after an empty poll."},
 			Property{Name: "maxBackoffSleep", Type: Duration, Unit: "ms", Default: "5000", Min: 0, Max: maxLong, Meaning: "Maximum backoff between polls."},
