@@ -267,7 +267,7 @@ export interface Deployed {
 }
 
 export interface Definition {
-  /** The topology's name; by default the first file's base name. */
+  /** The topology's name; by default the `name` in the files, or else the first file's base name. */
   name: string;
   /** The texts, all YAML or all Flume properties. Later files override earlier ones. */
   files: File[] | null;
