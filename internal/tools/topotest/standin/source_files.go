@@ -45,6 +45,7 @@ func taildirSource(c *component) {
 		f.file = cmp.Or(f.file, path.Join(dir, name))
 	}
 	c.values["positionFile"] = filepath.Join(c.dir("state"), "position.json")
+	c.values["copyTruncate"] = "false" // a file with the lines of another would wait as its copy
 	if c.Settings.Bool("skipToEnd") {
 		c.changed("skipToEnd", "false, so that the test's first events are read")
 	}
