@@ -98,6 +98,13 @@ func (m *committer) get(partition Partition) commitment {
 	return commitment{Before: none, Now: none}
 }
 
+// Cluster returns the id of the cluster that is read, or "" before it has answered.
+func (c *Consumer) Cluster() string {
+	c.commits.mu.Lock()
+	defer c.commits.mu.Unlock()
+	return c.commits.cluster
+}
+
 // enter notes which cluster the group is in, and returns for how long the member was away before this run.
 func (m *committer) enter(cluster string) (absence time.Duration) {
 	m.mu.Lock()

@@ -242,6 +242,12 @@ func (c clusterInfo) leaders() (all []int32) {
 	return all
 }
 
+// Cluster asks for the cluster's id.
+func (m *Monitor) Cluster(ctx context.Context) (string, error) {
+	cluster, err := m.describe(ctx, []string{})
+	return cluster.id, err
+}
+
 // describe asks for the metadata of topics; nil means all. It creates none.
 func (m *Monitor) describe(ctx context.Context, topics []string) (clusterInfo, error) {
 	return m.metadata(ctx, topics, false)

@@ -16,6 +16,8 @@ import (
 const (
 	tombstoneMark = fieldPrefix + "tombstone"
 	timestampMark = fieldPrefix + "timestamp"
+	// ClusterMark is the id of the cluster that the record was read from.
+	ClusterMark = fieldPrefix + "cluster"
 	// originPrefix+NAME is the value that the reader itself gave to the topic header NAME.
 	originPrefix = fieldPrefix + "set."
 	// headerPrefix+"N.NAME" is the record's header number N. N may end in one of the suffixes below.
@@ -39,7 +41,7 @@ func IsTombstone(s *record.Slab, i int) bool {
 
 // IsMark reports whether an event header describes a record, and holds none of its data.
 func IsMark(header string) bool {
-	return header == tombstoneMark || header == timestampMark || strings.HasPrefix(header, originPrefix)
+	return header == tombstoneMark || header == timestampMark || header == ClusterMark || strings.HasPrefix(header, originPrefix)
 }
 
 // IsAdded reports whether an event header is one of those that this package adds for a record's fields.
@@ -71,6 +73,8 @@ type Carrier struct {
 	TopicHeader string
 	// Aliases are, by the name of a record's header, the event headers that the reader copies it to.
 	Aliases map[string][]string
+	// Cluster is the id of the cluster that is read; empty if unknown.
+	Cluster []byte
 
 	originMark string
 	names      map[string]string
@@ -101,6 +105,9 @@ func (c *Carrier) markOrigin(s *record.Slab, i int) {
 	}
 	c.scratch = append(c.scratch[:0], topic...) // the slab's buffer may move while it grows
 	s.SetHeader(i, c.originMark, c.scratch)
+	if len(c.Cluster) > 0 {
+		s.SetHeader(i, ClusterMark, c.Cluster)
+	}
 }
 
 func (c *Carrier) carryHeaders(s *record.Slab, i int, r *kgo.Record) {

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -26,7 +25,7 @@ type kafka struct {
 	writer  *clientprops.Writer
 	monitor *kafkaclient.Monitor
 	env     api.Env
-	loops   loopWarning
+	loops   loopGuard
 }
 
 // New makes a kafka sink. topics is nil on a node without a broker.
@@ -58,7 +57,8 @@ func New(s topologies.Settings, env api.Env, topics Topics) (api.Sink, error) {
 		return nil, fmt.Errorf("%s: %w", s.Name(), err)
 	}
 	env.Counters.ConnectionCreated.Add(1)
-	return &kafka{route: route, writer: writer, monitor: monitor, env: env}, nil
+	loops := loopGuard{cluster: monitor.Cluster, chosen: env.Compat || s.Has("allowTopicOverride")}
+	return &kafka{route: route, writer: writer, monitor: monitor, env: env, loops: loops}, nil
 }
 
 func (k *kafka) Problem() *api.Problem { return (*api.Problem)(k.monitor.Problem()) }
@@ -81,11 +81,11 @@ func (k *kafka) Deliver(ctx context.Context, batch *api.Batch) error {
 			k.env.DeadLetter(s, i, never.code, never.reason)
 			return nil
 		}
-		if err == nil {
-			k.loops.warn(k.route, k.env, s, i, r.Topic)
-			records, events = append(records, r), append(events, event{s, i})
+		if err != nil {
+			return err
 		}
-		return err
+		records, events = append(records, r), append(events, event{s, i})
+		return k.loops.check(ctx, k.route, s, i, r.Topic)
 	})
 	if err != nil {
 		return err
@@ -115,23 +115,6 @@ func (k *kafka) Close() error {
 	k.writer.Close()
 	k.env.Counters.ConnectionClosed.Add(1)
 	return nil
-}
-
-// loopWarning tells once that events go to a topic of the name that they came from. Validation
-// misses such a loop where the source and the sink have different addresses for one cluster.
-type loopWarning bool
-
-func (given *loopWarning) warn(route *kafkaRoute, env api.Env, s *record.Slab, i int, topic string) {
-	if *given {
-		return
-	}
-	origin, known := s.Header(i, route.originMark)
-	_, fromKafka := s.Header(i, "offset")
-	if known && string(origin) == topic || !known && fromKafka && route.override && topic != route.topic {
-		*given = true
-		env.Log.Warn("events go to the topic that they were read from, and loop if the cluster is the same too; then set another kafka.topic, and allowTopicOverride = false",
-			slog.String("topic", topic))
-	}
 }
 
 // readKafka is where the events of a Kafka sink go, and its client's settings.

@@ -37,7 +37,7 @@ type kafkaHere struct {
 	cluster Topics
 	actor   *producerActor
 	codec   record.Codec
-	loops   loopWarning
+	loops   loopGuard
 
 	feeder int64 // its id; nobody: at least once
 	begun  bool
@@ -241,7 +241,9 @@ func (k *kafkaHere) add(ctx context.Context, s *record.Slab, i int, at int64) er
 	if err != nil {
 		return err
 	}
-	k.loops.warn(k.route, k.env, s, i, t.name)
+	if err := k.loops.check(ctx, k.route, s, i, t.name); err != nil {
+		return err
+	}
 	index := k.partitionFor(t, e, at)
 	if k.guard != nil && e.partition == anyPartition {
 		index %= t.topic.Partitions // a restored cluster may have fewer than the plan

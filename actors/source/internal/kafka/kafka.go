@@ -150,6 +150,7 @@ func (k *kafka) emit(ctx context.Context, b kafkaclient.Batch) error {
 		return k.merger.Emit(ctx, record.NewSlab(0), at)
 	}
 	needs := recordfield.Wanted(k.env.RecordFields).Needs()
+	k.carrier.Cluster = append(k.carrier.Cluster[:0], k.consumer.Cluster()...)
 	if k.opt.keyChosen {
 		needs.Fields = slices.DeleteFunc(needs.Fields, func(name string) bool { return name == "key" })
 	}
