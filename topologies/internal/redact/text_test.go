@@ -27,6 +27,8 @@ func TestTextHidesSecretsAndLeavesAdviceAlone(t *testing.T) {
 		`Get "https://h/bot12:AAHdqTcvCH1vGWJxfSeofS/send?a=1": EOF`:    `Get "https://h/***/send?a=1": EOF`,
 		`https://h/0123456789abcdef0123456789abcdef/a.conf`:             `https://h/***/a.conf`,
 		`https://h/lake/events-2027-01-08-000017.parquet`:               "",
+		`reach http://h/9f86d081884c7d659a2feaa0c55ad015: refused`:      `reach http://h/***: refused`,
+		`"h:9200/9f86d081884c7d659a2feaa0c55ad015", zk:2181/kafka`:      `"h:9200/***", zk:2181/kafka`,
 		`${env:TOKEN} is unset, ssl.key.password: wrong; ?key=${env:X}`: "",
 		`needs username="…" and password="…", or password=${env:X}`:     "",
 		`ssl.key.password: wrong password; set token.endpoint.url=x`:    "",
@@ -44,14 +46,16 @@ func TestTextHidesSecretsAndLeavesAdviceAlone(t *testing.T) {
 
 func TestASourceLineIsShownUpToItsSecret(t *testing.T) {
 	for text, want := range map[string]string{
-		"a.password = x\\\n  y\nb = 1":                                      "a.password = ***\n  ***\nb = 1",
-		"# a.pasword x\np = 1\nb.token = ${p}":                              "# a.pasword ***\np = ***\nb.token = ***",
-		"k: {port: 1, \"apiKey\": x}":                                       "k: {port: 1, \"apiKey\": ***",
-		"k:\n  jaas: |\n    x\n\n      y\n  port: 1":                        "k:\n  jaas: ***\n    ***\n\n      ***\n  port: 1",
-		"k.endpoint = https://h:1/hooks/s3cr3t?q=1\nk.endpoint = http://h/": "k.endpoint = https://h:1/***\nk.endpoint = http://h/",
-		"k: {endpoint: https://h/s3cr3t, a: 'http\\://h?s', b: http://h/s}": "k: {endpoint: https://h/***, a: 'http\\://h?***', b: http://h/***}",
-		"endpoint:\n  https://h/${env:X}/s3cr3t\npath: hdfs://h/logs":       "endpoint:\n  https://h/***\npath: hdfs://h/logs",
-		"command = curl -u a:x\nkeystore = /etc/k.jks":                      "command = curl -u ***\nkeystore = /etc/k.jks",
+		"a.password = x\\\n  y\nb = 1":                                            "a.password = ***\n  ***\nb = 1",
+		"# a.pasword x\np = 1\nb.token = ${p}":                                    "# a.pasword ***\np = ***\nb.token = ***",
+		"k: {port: 1, \"apiKey\": x}":                                             "k: {port: 1, \"apiKey\": ***",
+		"k:\n  jaas: |\n    x\n\n      y\n  port: 1":                              "k:\n  jaas: ***\n    ***\n\n      ***\n  port: 1",
+		"k.endpoint = https://h:1/hooks/s3cr3t?q=1\nk.endpoint = http://h/":       "k.endpoint = https://h:1/***\nk.endpoint = http://h/",
+		"k: {endpoint: https://h/s3cr3t, a: 'http\\://h?s', b: http://h/s}":       "k: {endpoint: https://h/***, a: 'http\\://h?***', b: http://h/***}",
+		"endpoint:\n  https://h/${env:X}/s3cr3t\npath: hdfs://h/logs":             "endpoint:\n  https://h/***\npath: hdfs://h/logs",
+		"k.endpoint = h:1/s3cr3t\nendpoint: htps://h/s3cr3t\nhostNames=http:/h/s": "k.endpoint = h:1/***\nendpoint: htps://h/***\nhostNames=http:/h/***",
+		"endpoint = http://h:1\nendpoint = h:1":                                   "endpoint = http://h:1\nendpoint = h:1",
+		"command = curl -u a:x\nkeystore = /etc/k.jks":                            "command = curl -u ***\nkeystore = /etc/k.jks",
 	} {
 		s := NewSource(strings.Split(text, "\n"))
 		var lines []string

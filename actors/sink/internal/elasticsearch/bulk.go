@@ -31,7 +31,7 @@ func (c *client) bulk(ctx context.Context, body []byte, count int) ([]result, er
 	// The server gives up on an unavailable shard before we give up on it, and so names the cause.
 	path := fmt.Sprintf("/_bulk?filter_path=items.*.status,items.*.error&timeout=%dms", c.requestTimeout.Milliseconds()*2/3)
 	var results []result
-	err := c.anyHost(ctx, func(host string) error {
+	err := c.anyHost(ctx, func(host hostURL) error {
 		var answer struct {
 			Items []struct{ Index, Create, Delete result }
 		}

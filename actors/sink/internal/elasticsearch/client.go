@@ -18,6 +18,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/httpclient"
 	"github.com/sluicehq/sluice/internal/client/stall"
 	"github.com/sluicehq/sluice/internal/text/servertext"
+	"github.com/sluicehq/sluice/topologies"
 )
 
 const (
@@ -32,11 +33,17 @@ const (
 
 // connection is how the cluster is reached.
 type connection struct {
-	hosts                          []string // URLs without a trailing slash
-	authorization                  string   // the header's value; a secret
+	hosts                          []hostURL
+	authorization                  string // the header's value; a secret
 	tls                            *tls.Config
 	connectTimeout, requestTimeout time.Duration
 }
+
+// hostURL is that of a node, without a trailing slash.
+type hostURL string
+
+// String leaves out the path, in which a proxy may want a token.
+func (h hostURL) String() string { return topologies.Value{Text: string(h)}.Shown() }
 
 // client spreads requests over the hosts. It is safe for concurrent use.
 type client struct {
@@ -45,18 +52,18 @@ type client struct {
 
 	mu     sync.Mutex
 	turn   int
-	failed map[string]time.Time // when each host last failed
+	failed map[hostURL]time.Time // when each host last failed
 }
 
 func newClient(c connection) *client {
-	return &client{connection: c, failed: map[string]time.Time{}, http: httpclient.New(c.tls, c.connectTimeout, time.Minute)}
+	return &client{connection: c, failed: map[hostURL]time.Time{}, http: httpclient.New(c.tls, c.connectTimeout, time.Minute)}
 }
 
 func (c *client) close() { c.http.CloseIdleConnections() }
 
 // anyHost calls try with one host after the other until one succeeds, and returns the first
 // error if none does. An answer that holds for the whole cluster ends it early.
-func (c *client) anyHost(ctx context.Context, try func(host string) error) (first error) {
+func (c *client) anyHost(ctx context.Context, try func(host hostURL) error) (first error) {
 	for _, host := range c.order() {
 		err := try(host)
 		var status *statusError
@@ -75,10 +82,10 @@ func (c *client) anyHost(ctx context.Context, try func(host string) error) (firs
 }
 
 // order is the hosts in round-robin order, those that failed lately last.
-func (c *client) order() []string {
+func (c *client) order() []hostURL {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	var good, bad []string
+	var good, bad []hostURL
 	for _, host := range slices.Concat(c.hosts[c.turn:], c.hosts[:c.turn]) {
 		if time.Since(c.failed[host]) < hostPause {
 			bad = append(bad, host)
@@ -92,14 +99,14 @@ func (c *client) order() []string {
 
 // ping returns nil if a host answers and does not refuse the credentials.
 func (c *client) ping(ctx context.Context) error {
-	return c.anyHost(ctx, func(host string) error {
+	return c.anyHost(ctx, func(host hostURL) error {
 		_, err := c.identify(ctx, host)
 		return err
 	})
 }
 
 // identify returns the product and version of a host, or "" if it does not show them to this user.
-func (c *client) identify(ctx context.Context, host string) (string, error) {
+func (c *client) identify(ctx context.Context, host hostURL) (string, error) {
 	var root struct {
 		Version struct{ Distribution, Number string }
 	}
@@ -125,10 +132,10 @@ type request struct {
 func get(path string) request { return request{method: http.MethodGet, path: path} }
 
 // call makes one request and decodes a 200 response into answer.
-func (c *client) call(ctx context.Context, host string, r request, answer any) error {
+func (c *client) call(ctx context.Context, host hostURL, r request, answer any) error {
 	ctx, cancel := stall.WithTimeout(ctx, c.requestTimeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, r.method, host+r.path, bytes.NewReader(r.body))
+	req, err := http.NewRequestWithContext(ctx, r.method, string(host)+r.path, bytes.NewReader(r.body))
 	if err != nil {
 		return err
 	}
@@ -158,7 +165,7 @@ func (c *client) call(ctx context.Context, host string, r request, answer any) e
 }
 
 // unreachable adds the host and the next step to a transport error.
-func unreachable(host string, err error) error {
+func unreachable(host hostURL, err error) error {
 	err = servertext.WithoutURL(err)
 	next := "check hostNames, and that the server is running"
 	var certificate *tls.CertificateVerificationError
@@ -167,7 +174,7 @@ func unreachable(host string, err error) error {
 		next = "set truststore to the cluster's CA certificate, and use a host name that the server's certificate lists"
 	case errors.Is(err, http.ErrSchemeMismatch), errors.As(err, new(tls.RecordHeaderError)):
 		next = "the server does not use TLS: write http://, or remove ssl"
-	case errors.Is(err, io.EOF) && strings.HasPrefix(host, "http:"):
+	case errors.Is(err, io.EOF) && strings.HasPrefix(string(host), "http:"):
 		next = "the server closed the connection: if it uses TLS, write https://"
 	}
 	return fmt.Errorf("cannot reach %s: %w; %s", host, err, next)
@@ -175,12 +182,12 @@ func unreachable(host string, err error) error {
 
 // statusError is a response other than 200.
 type statusError struct {
-	host    string
+	host    hostURL
 	code    int
 	problem problem
 }
 
-func readStatusError(host string, resp *http.Response) error {
+func readStatusError(host hostURL, resp *http.Response) error {
 	var answer struct{ Error problem }
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, errorBytesMax))
 	_ = json.Unmarshal(text, &answer) // a proxy answers in HTML; the status is enough then

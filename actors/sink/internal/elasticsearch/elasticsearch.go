@@ -80,7 +80,7 @@ func New(s topologies.Settings, env api.Env) (api.Sink, error) {
 	k := &sink{settings: settings, env: env, client: newClient(settings.connection), ids: newIDMaker(env.Agent),
 		requestBytes: requestBytesMax, written: map[docID]struct{}{}}
 	k.probing, k.endProbes = context.WithCancel(context.Background())
-	k.probe.Pending = "connecting to " + k.hosts[0]
+	k.probe.Pending = "connecting to " + k.hosts[0].String()
 	k.probe.Check = func() error { return k.client.ping(k.probing) }
 	return k, nil
 }

@@ -60,7 +60,7 @@ func chooses(s topologies.Settings, property, word string) bool {
 	return strings.Contains(strings.ToLower(s.String(property)), word)
 }
 
-func readHosts(s topologies.Settings, env api.Env) (hosts []string) {
+func readHosts(s topologies.Settings, env api.Env) (hosts []hostURL) {
 	entries := strings.FieldsFunc(s.String("hostNames"), func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
 	if len(entries) == 0 {
 		s.Fail("hostNames", "want a comma-separated list of host:port or URLs")
@@ -86,7 +86,7 @@ func readHosts(s topologies.Settings, env api.Env) (hosts []string) {
 		if bare && (transport || u.Port() == "") {
 			u.Host = net.JoinHostPort(u.Hostname(), httpPort)
 		}
-		hosts = append(hosts, strings.TrimRight(u.String(), "/"))
+		hosts = append(hosts, hostURL(strings.TrimRight(u.String(), "/")))
 	}
 	return hosts
 }

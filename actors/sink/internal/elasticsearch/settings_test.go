@@ -2,6 +2,7 @@ package elasticsearch
 
 import (
 	"fmt"
+	"io"
 	"log/slog"
 	"strings"
 	"testing"
@@ -34,8 +35,12 @@ func TestHostNamesBecomeURLs(t *testing.T) {
 		{[]string{"hostNames", "a:9201", "ssl", "true"}, "[https://a:9201]", false},
 	} {
 		got, logged, err := read(c.properties...)
-		if err != nil || fmt.Sprint(got.hosts) != c.want || strings.Contains(logged, "transport port") != c.warns {
-			t.Errorf("%q: hosts %v, log %q, error %v; want %s, warning %t", c.properties, got.hosts, logged, err, c.want, c.warns)
+		var hosts []string
+		for _, host := range got.hosts {
+			hosts = append(hosts, string(host))
+		}
+		if err != nil || fmt.Sprint(hosts) != c.want || strings.Contains(logged, "transport port") != c.warns {
+			t.Errorf("%q: hosts %v, log %q, error %v; want %s, warning %t", c.properties, hosts, logged, err, c.want, c.warns)
 		}
 	}
 }
@@ -58,5 +63,12 @@ func TestBadSettingsAreRefusedWithoutShowingSecrets(t *testing.T) {
 		if _, _, err := read(properties...); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "s3cret") {
 			t.Errorf("%q: error %v, want one with %q and no secret", properties, err, want)
 		}
+	}
+}
+
+func TestMessagesLackThePathOfAHost(t *testing.T) {
+	err := unreachable("https://proxy:9200/s3cr3t", io.EOF)
+	if want := "cannot reach https://proxy:9200/***: EOF"; !strings.HasPrefix(err.Error(), want) {
+		t.Errorf("got %v, want %s", err, want)
 	}
 }

@@ -67,7 +67,8 @@ func old(product string) bool {
 // verification checks whether an event of this moment could be indexed.
 type verification struct {
 	*client
-	host, index        string
+	host               hostURL
+	index              string
 	byHeader, create   bool
 	openSearch         bool
 	missing            bool // the index is known not to exist
