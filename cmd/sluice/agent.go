@@ -64,7 +64,7 @@ its own configuration and the cluster only watches.`,
 	l.StringVarP(&f.name, "name", "n", "", "the agent to run")
 	f.addLocationFlags(cmd)
 	f.join.add(cmd)
-	f.addLeaveBacklog(cmd)
+	withLeaveBacklog(cmd, &f.leaveBacklog)
 	l.StringVarP(&f.backupDir, "backup-directory", "b", "", "keep a copy of a configuration from ZooKeeper or HTTP here, to start with while the server is down")
 	l.String("conf-provider", "", "Flume's configuration provider class; ignored with a warning")
 	l.StringP("auth-provider", "a", "", "Flume's authorization provider class; not supported")

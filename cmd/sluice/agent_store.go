@@ -14,13 +14,14 @@ import (
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/agentstore"
 	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/runtime/daemon"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/runtime/storeplace"
 	"github.com/sluicehq/sluice/topologies"
 )
 
-func (f *agentFlags) addLeaveBacklog(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&f.leaveBacklog, "leave-backlog", false, "go on although a store that the agent had with another --data, HOME or user holds undelivered events; needed once")
+func withLeaveBacklog(cmd *cobra.Command, leave *bool) {
+	cmd.Flags().BoolVar(leave, "leave-backlog", false, "go on although a store that the agent had with another --data, HOME, user or command holds undelivered events; needed once")
 }
 
 // findStore finds the store of t's agent, or takes that of --data. The caller releases it.
@@ -36,14 +37,51 @@ func (f *agentFlags) findStore(cmd *cobra.Command, cfg config.Node, def deploy.D
 		AccountHome: agentstore.AccountHome(), MachineDir: storeplace.MachineDir,
 		Log: cli.NewLogger(cmd.ErrOrStderr(), cfg.LogLevel),
 	})
-	_, onDisk := errors.AsType[*fs.PathError](err)
-	if onDisk || errors.Is(err, context.Canceled) || errors.Is(err, persistence.ErrInUse) {
-		return nil, err // no fault of the configuration, so a restart may succeed
-	}
 	if err != nil {
-		return nil, &cli.ExitError{Code: cli.ExitConfig, Err: err}
+		return nil, withStoreExitCode(err)
 	}
 	return store, nil
+}
+
+func withStoreExitCode(err error) error {
+	_, onDisk := errors.AsType[*fs.PathError](err)
+	if onDisk || errors.Is(err, context.Canceled) || errors.Is(err, persistence.ErrInUse) {
+		return err // no fault of the configuration, so a restart may succeed
+	}
+	return &cli.ExitError{Code: cli.ExitConfig, Err: err}
+}
+
+// guardBacklogs refuses a node that would leave the backlog of an agent of its files in another store,
+// and has o record those agents. named says that the user has chosen the node's store.
+func guardBacklogs(cmd *cobra.Command, o *daemon.Options, named, leave bool) (*agentstore.Served, error) {
+	cfg := o.Config
+	home, _ := os.UserHomeDir() // the registry needs none
+	served := agentstore.NewServed(agentstore.Request{
+		Node: cfg.Name, Data: cfg.Dir, DataOfNode: !named, LeaveBacklog: leave,
+		Home: home, AccountHome: agentstore.AccountHome(), MachineDir: storeplace.MachineDir,
+		KeyFile: cfg.EncryptionKeyFile, Drain: cfg.Drain, Log: cli.NewLogger(cmd.ErrOrStderr(), cfg.LogLevel),
+	}, o.Definitions)
+	for _, def := range o.Definitions {
+		t, faults := daemon.Load(def, daemon.LoadOptions{AllowExec: cfg.AllowExec, Java: o.Java})
+		if t == nil { // the node reports the faults
+			continue
+		}
+		for i := range t.Agents {
+			a := &t.Agents[i]
+			if !def.Lenient && !def.Compat && topologies.Failed(faults, a.Name) {
+				continue
+			}
+			if err := served.Check(cmd.Context(), def, a); err != nil {
+				return nil, withStoreExitCode(err)
+			}
+		}
+	}
+	o.BeforeDeploy = func(t *topologies.Topology) error {
+		served.Register(t)
+		return nil
+	}
+	o.OnDeploy = served.Record
+	return served, nil
 }
 
 // findNodeStore finds and prints the store of a node or an edge host. The usual one is ~/.sluice/folder.

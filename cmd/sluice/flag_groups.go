@@ -73,7 +73,7 @@ var nodeFlagGroups = []help.Group{
 		zero-copy-fetch`},
 	{Title: "Cluster", Flags: "cluster-advertise bootstrap-expect cluster-lost-after cluster-direct nats-url nats-credentials"},
 	{Title: "Pipelines and Java plugins", Flags: "fleet allow-exec lenient compat define classpath plugins-path java"},
-	{Title: "Storage", Flags: "disk flush store-min-free store-value-threshold encryption-key-file scrub-interval scrub-rate"},
+	{Title: "Storage", Flags: "disk leave-backlog flush store-min-free store-value-threshold encryption-key-file scrub-interval scrub-rate"},
 	{Title: "Tiered storage and backup", Flags: `tier tier-backup tier-backup-grace tier-interval tier-compression tier-scrub-interval
 		tier-principal tier-keytab`},
 	{Title: "Schema registry", Flags: "registry schema-registry schema-registry-ca"},

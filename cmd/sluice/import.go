@@ -54,7 +54,7 @@ offset, imports nothing of that channel, and exits with 74.`,
 	l.BoolVar(&o.DryRun, "dry-run", false, "verify and count the events, and import nothing")
 	l.BoolVar(&o.AcceptLoss, "accept-loss", false, "skip the damaged parts of Flume's files, and list them")
 	f.addStoppedFlags(cmd)
-	f.addLeaveBacklog(cmd)
+	withLeaveBacklog(cmd, &f.leaveBacklog)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return runImport(cmd, f, o, *form) }
 	return cmd
 }

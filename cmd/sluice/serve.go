@@ -28,6 +28,7 @@ func newServeWithFlags() (*cobra.Command, *nodeFlags) {
 		Long: `Serve runs a node: a Kafka broker, the admin API, and any agents deployed to it.
 
 Each FILE is deployed as its own topology, on this node only, and reloaded when it changes.
+The node does not start if that leaves undelivered events in a store that the file had before.
 To run a topology across a cluster, use sluice deploy; such deployments survive a restart.
 
 With --server-properties the node takes its settings from an Apache Kafka node's file, and
@@ -41,11 +42,12 @@ if that file exists and --settings is not given.`,
 		Example: `  sluice serve --data /var/lib/sluice flume.conf
   sluice serve --node n1 --data ./data --http 127.0.0.1:0 --kafka 127.0.0.1:0 --ready-json`,
 	}
-	var readyJSON, lenient, compat, inContainer bool
+	var readyJSON, lenient, compat, inContainer, leaveBacklog bool
 	var properties []string
 	cmd.Flags().BoolVar(&readyJSON, "ready-json", false, "print one JSON line with the listeners' addresses on stdout when the node is ready")
 	cmd.Flags().BoolVar(&lenient, "lenient", false, "drop faulty components and run the rest, as Flume does")
 	cmd.Flags().BoolVar(&inContainer, "container", false, "the image's default: unless listeners, a cluster or security are configured, serve Kafka clients on 0.0.0.0:9092 without authentication, advertised as localhost:9092")
+	withLeaveBacklog(cmd, &leaveBacklog)
 	cli.WithCompat(cmd, &compat)
 	cli.WithProperties(cmd, &properties)
 	cli.WithJVM(cmd)
@@ -102,6 +104,11 @@ if that file exists and --settings is not given.`,
 		if o.Config.Dir, err = findNodeStore(cmd, cfg, cfg.Name, files); err != nil {
 			return err
 		}
+		served, err := guardBacklogs(cmd, &o, cfg.Dir != "", leaveBacklog)
+		if err != nil {
+			return err
+		}
+		defer served.Stopped()
 		outliveReaders()
 		return runDaemon(cmd, o, readyJSON)
 	}

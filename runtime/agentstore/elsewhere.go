@@ -22,7 +22,7 @@ import (
 // apartMax is how many stores an owner remembers as those of other instances.
 const apartMax = 100
 
-const leaveBacklog = "To leave that there, as for a second agent, start once with --leave-backlog"
+const leaveBacklog = "To leave that there, as for a second agent or node, start once with --leave-backlog"
 
 // registry finds the stores of the agent's configuration that only another --data or HOME leads to.
 func (s *search) registry() storeplace.Registry {
@@ -83,7 +83,7 @@ func (s *search) runningElsewhere() (dirs []string) {
 		mine = cmp.Or(choose(s.stores), mine)
 	}
 	for _, c := range s.twins() {
-		if c.running && !c.isCopyOf(mine) && !c.isApartFrom(mine) {
+		if c.running && !c.isCopyOf(mine) && !c.isApartFrom(mine) && !s.isOtherNode(c) {
 			dirs = append(dirs, c.Dir)
 		}
 	}
@@ -100,10 +100,11 @@ func (s *search) storeIn(dir string) *candidate {
 	return c
 }
 
-// lastElsewhere is the store for an agent that would otherwise get a new one, or nil.
+// lastElsewhere is the store for an agent that would otherwise get a new one, or nil. It is never
+// a node's, whose topics and deployments an agent would not serve.
 func (s *search) lastElsewhere() *candidate {
 	for _, c := range s.twins() {
-		if !c.running && !c.otherDirs && s.at(c.Dir) == nil {
+		if !c.running && !c.otherDirs && c.owner.Node == "" && s.at(c.Dir) == nil {
 			return c
 		}
 	}
@@ -114,13 +115,41 @@ func (c *candidate) isApartFrom(other *candidate) bool {
 	return slices.Contains(c.owner.Apart, hash(other.id)) || slices.Contains(other.owner.Apart, hash(c.id))
 }
 
+// isOtherNode reports whether both the name and --data set the starting node apart from that of c.
+func (s *search) isOtherNode(c *candidate) bool {
+	return s.Node != "" && !s.DataOfNode && c.owner.Node != "" && c.owner.Node != s.Node
+}
+
+// ranUnrecorded reports whether an earlier release may have run the agent in c. Those recorded no
+// owner with --data or under sluice serve, and ran instances side by side.
+func (s *search) ranUnrecorded(c *candidate) bool {
+	if c.name != "" || !persistence.Exists(c.Dir) {
+		return false
+	}
+	if s.Node == "" {
+		return true
+	}
+	state, err := s.readState(c) // a node that has run no file has no owner either
+	return err != nil || len(state.Backlogs) > 0 || len(state.Sources) > 0
+}
+
+// remedy says how to deliver what c holds. A store opens only under the name of its node.
+func (s *search) remedy(c *candidate) string {
+	command := "sluice agent"
+	if c.owner.Node != "" {
+		command = "sluice serve --node " + shellword.Quote(c.owner.Node)
+	}
+	text := fmt.Sprintf("Start it with %s --data %s until its channels are empty", command, shellword.Quote(c.Dir))
+	if c.owner.Node == s.Node {
+		text += ", or move that store"
+	}
+	return servertext.OneLine(text)
+}
+
 // checkTwins refuses a start with the store in dir if that strands what a stopped twin holds. It
 // returns the twins that belong to other instances of the agent from now on.
 func (s *search) checkTwins(dir string, leave bool) (apart []string, err error) {
 	mine := s.storeIn(dir)
-	exists := persistence.Exists(dir)
-	// Earlier releases recorded no owner with --data, and ran instances side by side.
-	leave = leave || exists && mine.name == ""
 	for _, c := range s.twins() {
 		if c.running || c.isCopyOf(mine) || c.isApartFrom(mine) {
 			continue
@@ -129,14 +158,14 @@ func (s *search) checkTwins(dir string, leave bool) (apart []string, err error) 
 		if holds == "" {
 			continue
 		}
-		if !leave {
-			return nil, fmt.Errorf("it has also run with the store %s, which has %s (SL0553). Start it with --data %s until its channels are empty, or move that store. %s",
-				servertext.OneLine(c.Dir), holds, servertext.OneLine(shellword.Quote(c.Dir)), leaveBacklog)
+		if !leave && !s.isOtherNode(c) && !s.ranUnrecorded(mine) {
+			return nil, fmt.Errorf("it has also run with the store %s, which has %s (SL0553). %s. %s",
+				servertext.OneLine(c.Dir), holds, s.remedy(c), leaveBacklog)
 		}
 		s.Log.Warn("another store of this agent is left as it is; to deliver its events, start with --data and its path", "store", c.Dir, "holds", holds)
 		apart = append(apart, hash(c.id))
 	}
-	if exists || leave {
+	if leave || persistence.Exists(dir) {
 		return apart, nil
 	}
 	return apart, s.checkOtherUsers(dir)

@@ -39,6 +39,8 @@ type owner struct {
 	// Apart are hashes of the ids of stores that other instances of the agent own, newest first: they
 	// have run at the same time, or the operator has left their events behind.
 	Apart []string `json:"apart,omitempty"`
+	// Node is the name of the node if sluice serve has run the agent last.
+	Node string `json:"node,omitempty"`
 }
 
 const formerMax = 100
@@ -86,7 +88,7 @@ var (
 )
 
 func ownerOf(r Request) owner {
-	o := owner{Sources: endpointsOf(r, r.Agent.Sources), Sinks: endpointsOf(r, r.Agent.Sinks)}
+	o := owner{Sources: endpointsOf(r, r.Agent.Sources), Sinks: endpointsOf(r, r.Agent.Sinks), Node: r.Node}
 	for _, path := range r.Definition.Paths {
 		if r.Definition.Remote != nil {
 			o.Config = append(o.Config, path)

@@ -3,7 +3,8 @@
 // A store records its owner (owner.go). A start compares itself with each owner (search.go), takes
 // the store that it has the strongest claim to (rule.go), and refuses if that leaves its events or
 // positions in another (leftbehind.go). A registry leads to the stores that the agent has had with
-// another --data, HOME or user (elsewhere.go). Package storeplace says where stores lie.
+// another --data, HOME or user (elsewhere.go), or under sluice serve (served.go). Package storeplace
+// says where stores lie.
 package agentstore
 
 import (
@@ -36,6 +37,10 @@ type Request struct {
 	Data        string   // --data, which overrides the choice
 	// DataOfImage says that Data is the image's choice, and not the user's.
 	DataOfImage bool
+	// Node is the name of the node if sluice serve runs the agent. DataOfNode says that Data is
+	// the node's choice, and not the user's.
+	Node       string
+	DataOfNode bool
 	// AccountHome is the home of the user's account, which is only read. MachineDir is as in
 	// storeplace.Registry. Either may be empty.
 	AccountHome, MachineDir string
