@@ -38,13 +38,13 @@ func TestValidateConnectPassesAgainstARunningNodeAndWritesNothing(t *testing.T) 
 	n.MustBeReady()
 	n.UntilReady()
 	defer n.Stop()
-	harness.ExpectExit(t, 0, "", "topic", "create", "t", "--bootstrap-server", kafka)
+	harness.ExpectExit(t, 0, "", "topic", "create", "t", "copy", "--bootstrap-server", kafka)
 
 	source := "sources.r1 type=org.apache.flume.source.kafka.KafkaSource batchSize=10 kafka.topics=t kafka.bootstrap.servers=" + kafka
 	out, _, code := harness.Call(t, "validate", "--connect", conf("good.conf", source,
 		"sinks.a type=avro hostname=127.0.0.1 compression-type=deflate port="+avro, "sinks.t type=thrift hostname=127.0.0.1 port="+thrift,
 		"sinks.h type=http endpoint=http://127.0.0.1:"+http,
-		"sinks.k type=org.apache.flume.sink.kafka.KafkaSink kafka.topic=t kafka.bootstrap.servers="+kafka))
+		"sinks.k type=org.apache.flume.sink.kafka.KafkaSink kafka.topic=copy kafka.bootstrap.servers="+kafka))
 	if t.Log(out); code != 0 || strings.Count(out, "not checked: ") != 5 {
 		t.Errorf("exit code %d, want 0 and five targets", code)
 	}
