@@ -7,12 +7,15 @@ const (
 	assigns marks = 1 << iota // it may give a value to a name
 	encoded                   // it may have escapes
 	nested                    // it may be JSON
+	tagged                    // it may have an XML tag
+	dashed                    // it may have an option of a command
 )
 
 var marksByByte = [256]marks{
 	'=': assigns, ':': assigns, '>': assigns,
 	'%': encoded, '+': encoded, '&': encoded, '\\': encoded,
 	'{': nested, '[': nested,
+	'<': tagged, '-': dashed,
 }
 
 func marksOf(text []byte) (all marks) {

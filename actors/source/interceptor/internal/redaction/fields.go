@@ -74,17 +74,24 @@ func isWordByte(c byte) bool { return isAlnum(c) || c == '_' }
 func isQuote(c byte) bool { return c == '"' || c == '\'' }
 
 // assignments appends to found the values that text gives to fields, in ascending order:
-// password=x, password: x, "password":"x", user[password]=x and <password>x</password>.
+// password=x, password: x, "password":"x", user[password]=x and name=password value=x.
 // With quotesLost, a quote in text may have been an escaped one, and ends no value.
 func (f *fieldSet) assignments(found []match, text []byte, quotesLost bool) []match {
 	for i := 0; i < len(text); i++ {
 		if marksByByte[text[i]] != assigns {
 			continue
 		}
-		name := bytes.TrimRight(text[:i], " \t")
+		name := text[:i]
+		if text[i] == '>' {
+			if !bytes.HasSuffix(name, []byte(" -")) {
+				continue
+			}
+			name = name[:i-1] // password -> x
+		}
+		name = bytes.TrimRight(name, " \t")
 		quoted := isQuote(byteAt(name, len(name)-1))
 		name = bytes.TrimRight(name, `"']`)
-		if !f.endsText(name, quoted) {
+		if !f.endsText(name, quoted) && !f.endsAnnouncedValue(name) {
 			continue
 		}
 		if start, end := valueAfter(text, i, quoted, quotesLost); start < end {
@@ -99,9 +106,6 @@ func (f *fieldSet) assignments(found []match, text []byte, quotesLost bool) []ma
 // uncertain, it takes more.
 func valueAfter(text []byte, operator int, quotedName, quotesLost bool) (start, end int) {
 	start = operator + 1
-	if text[operator] == '>' {
-		return start, endOfElement(text, operator)
-	}
 	if text[operator] == ':' && byteAt(text, start) == ':' { // a name in Rust or C++
 		return start, start
 	}
@@ -110,6 +114,15 @@ func valueAfter(text []byte, operator int, quotedName, quotesLost bool) (start, 
 	}
 	spaced := byteAt(text, start) == ' '
 	start = len(text) - len(bytes.TrimLeft(text[start:], " \t"))
+	if below, ok := lineBelow(text, start); ok {
+		if end := endOfBlock(text, operator, below); end > below && !opensValue(text[below]) {
+			return below, end
+		}
+		if startsEntry(text[below:]) { // the value is empty
+			return start, start
+		}
+		start, spaced = below, true
+	}
 	switch c := byteAt(text, start); {
 	case isQuote(c) && quotesLost:
 		return start + 1, len(text)
@@ -127,6 +140,48 @@ func valueAfter(text []byte, operator int, quotedName, quotesLost bool) (start, 
 	return start, endBefore(text, start, endsWord)
 }
 
+func opensValue(c byte) bool { return isQuote(c) || c == '{' || c == '[' }
+
+// lineBelow returns where the text of the next line begins, if this line has nothing from
+// start on but a backslash, or YAML's mark of a block.
+func lineBelow(text []byte, start int) (below int, ok bool) {
+	rest := text[start:]
+	if c := byteAt(rest, 0); c == '|' || c == '>' || c == '\\' {
+		rest = bytes.TrimLeft(rest[1:], "+- ")
+	}
+	if c := byteAt(rest, 0); c != '\n' && c != '\r' {
+		return 0, false
+	}
+	return len(text) - len(bytes.TrimLeft(rest, whiteSpace)), true
+}
+
+const whiteSpace = " \t\r\n"
+
+// endOfBlock returns the end of the lines from text[below] on that are indented more than the
+// line of text[above], or below if there is none.
+func endOfBlock(text []byte, above, below int) int {
+	outer, end := indentation(text, above), below
+	for next := below; next < len(text) && indentation(text, next) > outer; {
+		end = endBefore(text, next, endsLine)
+		next = len(text) - len(bytes.TrimLeft(text[end:], whiteSpace))
+	}
+	return end
+}
+
+// indentation is that of the line of text[i].
+func indentation(text []byte, i int) int {
+	line := text[bytes.LastIndexAny(text[:i], "\r\n")+1:]
+	return len(line) - len(bytes.TrimLeft(line, " \t"))
+}
+
+// startsEntry reports whether text begins with name=value or name: value.
+func startsEntry(text []byte) bool {
+	n := endBefore(text, 0, func(rest []byte) bool { return !isNameByte(rest[0]) })
+	return n > 0 && byteAt(text, n) == ':' && byteAt(text, n+1) <= ' ' || n > 0 && startsPair(text[n-1:])
+}
+
+func isNameByte(c byte) bool { return isWordByte(c) || c == '-' || c == '.' }
+
 // endBefore returns the first offset from start on at which ends is true, or the end of text.
 func endBefore(text []byte, start int, ends func(rest []byte) bool) int {
 	for start < len(text) && !ends(text[start:]) {
@@ -135,8 +190,10 @@ func endBefore(text []byte, start int, ends func(rest []byte) bool) int {
 	return start
 }
 
+func endsLine(rest []byte) bool { return rest[0] == '\n' || rest[0] == '\r' }
+
 func endsLineOrItem(rest []byte) bool {
-	return rest[0] == '\n' || rest[0] == '\r' || rest[0] == ',' && byteAt(rest, 1) == ' '
+	return endsLine(rest) || rest[0] == ',' && byteAt(rest, 1) == ' '
 }
 
 func endsWord(rest []byte) bool {
@@ -158,20 +215,4 @@ func closingQuote(text []byte, open int) int {
 		}
 	}
 	return len(text)
-}
-
-// endOfElement returns the offset of the end tag for the XML tag that ends at text[last], or the
-// end of text. It returns 0 if no start tag ends there.
-func endOfElement(text []byte, last int) int {
-	start := last
-	for start > 0 && (isWordByte(text[start-1]) || text[start-1] == ':' || text[start-1] == '-') {
-		start--
-	}
-	if byteAt(text, start-1) != '<' {
-		return 0
-	}
-	tag := text[start : last+1]
-	return endBefore(text, last+1, func(rest []byte) bool {
-		return rest[0] == '<' && byteAt(rest, 1) == '/' && bytes.HasPrefix(rest[2:], tag)
-	})
 }

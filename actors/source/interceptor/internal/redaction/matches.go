@@ -9,27 +9,44 @@ import (
 // matchesIn returns what must be replaced in a text without JSON escapes. The result is valid
 // until the next search.
 func (s *search) matchesIn(text []byte) []match {
-	all := s.detect(s.matches[:0], text)
+	all := s.matches[:0]
+	if start, _ := nextColour(text, 0); start < len(text) {
+		s.uncoloured = appendUncoloured(s.uncoloured[:0], text)
+		all = s.joined(s.appendMatches(all, s.uncoloured))
+		moveToColoured(all, text)
+	}
+	// A colour may be all that parts two words, so the text is also searched as it is.
+	return s.joined(s.appendMatches(all, text))
+}
+
+func (s *search) appendMatches(found []match, text []byte) []match {
+	found = s.detect(found, text)
 	if s.fields.empty() && !s.hidden.searching {
-		return s.joined(all)
+		return found
 	}
 	marks := marksOf(text)
-	if marks&assigns != 0 {
-		all = s.assigned(all, text)
-	}
+	found = s.assigned(found, text, marks)
 	if s.hidden.searching {
-		all = s.hidden.copies(all, text, s.place)
+		found = s.hidden.copies(found, text, s.place)
 	}
 	if marks&encoded != 0 {
-		all = s.inEncoded(all, text)
+		found = s.inEncoded(found, text)
 	}
-	return s.joined(all)
+	return found
 }
 
 // assigned appends the values that text gives to named fields, and notes them as hidden.
-func (s *search) assigned(found []match, text []byte) []match {
+func (s *search) assigned(found []match, text []byte, has marks) []match {
 	before := len(found)
-	found = s.fields.assignments(found, text, s.quotesLost)
+	if has&assigns != 0 {
+		found = s.fields.assignments(found, text, s.quotesLost)
+	}
+	if has&tagged != 0 {
+		found = s.fields.elements(found, text)
+	}
+	if has&dashed != 0 {
+		found = s.fields.options(found, text, s.quotesLost)
+	}
 	for _, m := range found[before:] {
 		s.hidden.note(text[m.start:m.end])
 	}
@@ -41,7 +58,9 @@ func (s *search) inEncoded(found []match, text []byte) []match {
 	s.plain = appendDecoded(s.plain[:0], text)
 	if len(s.plain) < len(text) {
 		before := len(found)
-		found = s.assigned(found, s.plain)
+		found = s.assigned(found, s.plain, marksOf(s.plain))
+		s.tooMany = s.tooMany || len(found) > matchesMax
+		found = found[:before+len(join(found[before:]))]
 		moveToEncoded(found[before:], text)
 	}
 	if s.hidden.searching {
@@ -52,7 +71,7 @@ func (s *search) inEncoded(found []match, text []byte) []match {
 	return found
 }
 
-// detect appends the personal data in text to found, which is empty.
+// detect appends the personal data in text to found.
 func (s *search) detect(found []match, text []byte) []match {
 	for _, d := range s.detectors {
 		found = d(found, text)
@@ -98,9 +117,14 @@ func isUUID(text []byte) bool {
 	return true
 }
 
-// joined sorts matches. Overlapping ones are joined, so that no part of either shows.
+// joined is join for all matches of a text.
 func (s *search) joined(all []match) []match {
 	s.matches, s.tooMany = all, s.tooMany || len(all) > matchesMax
+	return join(all)
+}
+
+// join sorts matches in place. Overlapping ones are joined, so that no part of either shows.
+func join(all []match) []match {
 	if len(all) < 2 {
 		return all
 	}

@@ -1,8 +1,9 @@
 // Package redaction is the redact interceptor: it masks or hashes personal data in events.
 //
 // event.go decides what happens to a body and its headers. search.go walks through JSON and
-// escapes down to plain text, where detect*.go find personal data, fields.go the values of named
-// fields and hidden.go their copies. replace.go makes what takes a match's place.
+// escapes down to plain text, where detect*.go find personal data, fields*.go the values of named
+// fields and hidden.go their copies. encoding.go and colours.go remove what would hide a match.
+// replace.go makes what takes a match's place.
 package redaction
 
 import (

@@ -41,6 +41,7 @@ type search struct {
 	quotesLost bool // see fieldSet.assignments
 	matches    []match
 	plain      []byte
+	uncoloured []byte
 	edits      []edit
 	texts      []byte
 	tooMany    bool // matches; the edits are incomplete
@@ -57,6 +58,9 @@ type level struct {
 	open    []int      // len(path) before each open member or element
 	hiding  int        // len(open) of the named field that is being skipped, or 0
 	member  repetition // of the current one
+	role    role       // of the current member or element
+	// announced is len(open) of the string that has just named a field, such as "--password", or 0.
+	announced int
 }
 
 // repetition is what a field that parse makes holds of the others.
@@ -144,6 +148,7 @@ func (s *search) inJSON(text []byte, depth int) bool {
 	}
 	l, before := &s.levels[depth], len(s.edits)
 	l.text, l.path, l.open, l.hiding = text, l.path[:0], l.open[:0], 0
+	l.announced = 0
 	if !l.scanner.Scan(text) {
 		s.edits = s.edits[:before]
 		return false
@@ -155,6 +160,9 @@ func (s *search) inJSON(text []byte, depth int) bool {
 func (l *level) Enter(quoted jsonscan.Span, name []byte, index int) {
 	l.open = append(l.open, len(l.path))
 	l.member = nothing
+	if l.hiding == 0 && !l.fields.empty() {
+		l.followAnnouncement(name, index)
+	}
 	if index >= 0 || l.hiding > 0 {
 		return
 	}
@@ -197,9 +205,13 @@ func (l *level) Leave(value jsonscan.Span) {
 	case raw[0] == '"' && l.member != nothing:
 		l.inRepetition(value)
 	case raw[0] == '"':
+		l.noteAnnouncement(raw[1 : len(raw)-1])
 		l.inString(value, l.place)
 	case isDigit(raw[0]) || raw[0] == '-':
 		l.inNumber(value)
+	}
+	if l.announced > len(l.open) { // its object or array has ended
+		l.announced = 0
 	}
 	last := len(l.open) - 1
 	l.path, l.open = l.path[:l.open[last]], l.open[:last]
