@@ -367,6 +367,7 @@ func (g *Agent) sourceSpec(next *topologies.Agent, c *topologies.Component) *sou
 		DeadLetters: dead.Path(), DeadLetterQueue: dead,
 	}
 	spec.RecordFields = func() []string { return g.fields.Load().sources[c.Name] }
+	spec.Routes = func(header string) bool { return slices.Contains(g.fields.Load().routing[c.Name], header) }
 	spec.TapIn, spec.TapOut = g.tapPoint(kinds.Source, c, tap.In), g.tapPoint(kinds.Source, c, tap.Out)
 	for _, name := range c.Channels {
 		if p, ok := g.channels[name]; ok {

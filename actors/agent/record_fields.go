@@ -11,10 +11,13 @@ import (
 
 // fieldsWanted says, by component, which fields of Kafka records it must tell from their headers.
 // Other components make their events exactly as Flume does.
-type fieldsWanted struct{ sources, channels map[string][]string }
+type fieldsWanted struct {
+	sources, channels map[string][]string
+	routing           map[string][]string // by source: see routingHeaders
+}
 
 func fieldsWantedIn(a *topologies.Agent) *fieldsWanted {
-	w := &fieldsWanted{map[string][]string{}, map[string][]string{}}
+	w := &fieldsWanted{map[string][]string{}, map[string][]string{}, map[string][]string{}}
 	for _, c := range a.Sinks {
 		for _, from := range c.Channels {
 			channel, ok := a.Channel(from)
@@ -23,6 +26,7 @@ func fieldsWantedIn(a *topologies.Agent) *fieldsWanted {
 		}
 	}
 	for _, c := range a.Sources {
+		w.routing[c.Name] = routingHeaders(a, &c)
 		for _, to := range c.Channels {
 			w.sources[c.Name] = slices.Concat(w.sources[c.Name], w.channels[to])
 			if channel, ok := a.Channel(to); ok && isKafka(channel) && !a.Compat {

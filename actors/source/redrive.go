@@ -40,7 +40,7 @@ func (r Ref) Redriver(ctx context.Context) (*Redriver, error) {
 func (d *Redriver) start() (err error) {
 	e := d.emitter
 	settings := e.Settings.Afresh() // the running source has its own record of failures
-	if e.chain, err = interceptor.Chain(settings, interceptor.Env{Compat: e.Compat, Log: e.Log, DeadLetters: e.letters}); err != nil {
+	if e.chain, err = interceptor.Chain(settings, interceptor.Env{Compat: e.Compat, Log: e.Log, DeadLetters: e.letters, Routes: e.Routes}); err != nil {
 		return err
 	}
 	e.letters.chain = e.chain

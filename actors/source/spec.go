@@ -73,6 +73,8 @@ type Spec struct {
 
 	// RecordFields names the fields of Kafka records that sinks must tell from headers. It may be nil.
 	RecordFields func() []string
+	// Routes reports whether a channel or sink places events by a header. It may be nil.
+	Routes func(header string) bool
 	// AgentIdentity and Identity say where the state of a renamed source is.
 	AgentIdentity, Identity topologies.Identity
 }
@@ -179,7 +181,7 @@ func (s *Spec) once(ctx context.Context, end context.CancelCauseFunc, self *acto
 	}
 	letters := newDeadLetters(s, self)
 	chain, err := interceptor.Chain(s.Settings, interceptor.Env{
-		Compat: s.Compat, Log: s.Log, DeadLetters: letters, Faults: s.Tree.Faults(), Malformed: &s.Counters.Malformed,
+		Compat: s.Compat, Log: s.Log, DeadLetters: letters, Faults: s.Tree.Faults(), Malformed: &s.Counters.Malformed, Routes: s.Routes,
 	})
 	if err != nil {
 		return err

@@ -3,8 +3,10 @@
 package interceptor
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync/atomic"
 
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/redaction"
@@ -33,9 +35,12 @@ type Env struct {
 	Faults *faultpoint.Set
 	// Malformed counts the events that an interceptor marks as invalid. It may be nil.
 	Malformed *atomic.Int64
+	// Routes reports whether a channel or sink places events by a header. It may be nil.
+	Routes func(header string) bool
 
-	fromFiles bool // the source is taildir or spooldir
-	copies    func() redaction.Copies
+	selectorHeader string
+	fromFiles      bool // the source is taildir or spooldir
+	copies         func() redaction.Copies
 }
 
 // DeadLetters takes the events that an interceptor rejects.
@@ -94,6 +99,8 @@ func named(source topologies.Settings, name string, env Env) (Interceptor, error
 	}
 	env.fromFiles = source.Kind().Name == "taildir" || source.Kind().Name == "spooldir"
 	env.copies = func() redaction.Copies { return copiesBefore(source, name) }
+	selected, _ := source.Value("selector.header")
+	env.selectorHeader = cmp.Or(strings.TrimSpace(selected.Text), "flume.selector.header")
 	prefix := "interceptors." + name + "."
 	typ := source.String(prefix + "type")
 	kind, ok := source.Kind().Set().Lookup(kinds.Interceptor, typ)

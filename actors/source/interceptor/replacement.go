@@ -1,6 +1,7 @@
 package interceptor
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"strings"
@@ -14,6 +15,17 @@ type Replacement struct {
 	matcher Matcher
 	parts   []replacementPart
 	loc     []int // scratch
+
+	// With tracking, changes has those of the last Apply, up to one more than changesMax.
+	tracking bool
+	changes  []change
+}
+
+// change is a match and its replacement, without what they share at both ends. old begins at
+// start in the text. It is not empty, and no part of new.
+type change struct {
+	start    int
+	old, new []byte
 }
 
 // replacementPart is a text, or a group when text is nil.
@@ -85,6 +97,7 @@ func groupReference(text string, m Matcher) (group int, rest string, err error) 
 // was one.
 func (r *Replacement) Apply(dst, text []byte) (out []byte, changed bool, err error) {
 	from, at := 0, 0
+	r.changes = r.changes[:0]
 	for at <= len(text) {
 		if r.loc, err = r.matcher.Find(text, at, r.loc); err != nil {
 			return dst, false, err
@@ -94,7 +107,11 @@ func (r *Replacement) Apply(dst, text []byte) (out []byte, changed bool, err err
 		}
 		changed = true
 		dst = append(dst, text[from:r.loc[0]]...)
+		expanded := len(dst)
 		dst = r.expand(dst, text)
+		if r.tracking && len(r.changes) <= changesMax {
+			r.track(change{r.loc[0], text[r.loc[0]:r.loc[1]], dst[expanded:]})
+		}
 		from, at = r.loc[1], r.loc[1]
 		if r.loc[1] == r.loc[0] {
 			_, n := utf8.DecodeRune(text[at:])
@@ -102,6 +119,18 @@ func (r *Replacement) Apply(dst, text []byte) (out []byte, changed bool, err err
 		}
 	}
 	return append(dst, text[from:]...), changed, nil
+}
+
+func (r *Replacement) track(c change) {
+	for len(c.old) > 0 && len(c.new) > 0 && c.old[0] == c.new[0] {
+		c.start, c.old, c.new = c.start+1, c.old[1:], c.new[1:]
+	}
+	for len(c.old) > 0 && len(c.new) > 0 && c.old[len(c.old)-1] == c.new[len(c.new)-1] {
+		c.old, c.new = c.old[:len(c.old)-1], c.new[:len(c.new)-1]
+	}
+	if !bytes.Contains(c.new, c.old) {
+		r.changes = append(r.changes, c)
+	}
 }
 
 func (r *Replacement) expand(dst, text []byte) []byte {

@@ -18,6 +18,7 @@ type searchReplace struct {
 	matcher   Matcher
 	with      *Replacement
 	charset   *Charset
+	headers   *copiedHeaders // may be nil
 	onInvalid reject.Policy
 	onTimeout reject.Policy
 	// beyondASCII says that a match may depend on characters that invalid bytes stand for.
@@ -48,6 +49,7 @@ func newSearchReplace(s topologies.Settings, env Env) (Interceptor, error) {
 	if r.charset, err = CharsetNamed(s.String("charset")); err != nil {
 		s.Fail("charset", err.Error())
 	}
+	r.headers = newCopiedHeaders(r.with, r.charset, env)
 	return r, s.Err()
 }
 
@@ -89,10 +91,23 @@ func (r *searchReplace) event(batch *record.Slab, i int) (keep bool) {
 	case r.isMisread(body[frame:], result, changed):
 		return r.onInvalid.Apply(batch, i, "not_text", r.invalidBytes)
 	}
-	if changed {
-		r.store(batch, i, out)
+	if !changed {
+		return true
 	}
+	if r.headers != nil {
+		r.headers.find(batch, i, text, out[frame:], r.with.changes)
+		if checks && r.headers.masksKey() {
+			return r.onInvalid.Apply(batch, i, "masked_key", keyIsMasked)
+		}
+		r.headers.store(batch, i)
+	}
+	r.store(batch, i, out)
 	return true
+}
+
+func keyIsMasked() string {
+	return "the key is a copy of masked text, and masked keys would be equal; " +
+		"hash it first with redact, mode = hash and headers = key; onInvalid = keep leaves it in clear"
 }
 
 // isMisread reports whether body has bytes that are invalid in the charset, and that could have

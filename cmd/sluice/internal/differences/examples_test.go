@@ -27,6 +27,10 @@ var examples = map[string]struct{ meets, avoids string }{
 	"`search_replace` when a full channel makes the source retry": {
 		"r.type=stress r.interceptors=i i.searchPattern=a i.type=search_replace", "r.type=stress",
 	},
+	"`search_replace` masks text that `regex_extractor` has copied to a header": {
+		"extractor i.regex=(a) r.interceptors=i,j r.interceptors.j.searchPattern=a r.interceptors.j.replaceString=X r.interceptors.j.type=search_replace",
+		"extractor i.regex=(a) r.interceptors=i,j r.interceptors.j.type=search_replace r.interceptors.j.searchPattern=a",
+	},
 	"a group of `regex_extractor` that takes no part in the match": {
 		"extractor i.regex=(a)?", "extractor i.regex=(a)",
 	},

@@ -29,6 +29,13 @@ func ofAllSources() []difference {
 			at:     part(kinds.Interceptor, "search_replace"),
 		},
 		{
+			when:     "`search_replace` masks text that `regex_extractor` has copied to a header",
+			flume:    "leave the header in clear",
+			sluice:   "masks it too, unless it routes the event",
+			restored: true,
+			at:       replacesAfterExtracting,
+		},
+		{
 			when:     "a group of `regex_extractor` that takes no part in the match",
 			flume:    "set a header without a value",
 			sluice:   "sets no header",
@@ -365,4 +372,20 @@ func otherPortCharset(c component) string {
 	return c.first(func(name, value string) bool {
 		return strings.HasPrefix(name, "charset.") && charsetOf(name, value) != "UTF-8"
 	})
+}
+
+// groupReference matches $1 and ${name} in a replacement.
+var groupReference = regexp.MustCompile(`\$(\d+|\{\w+\})`)
+
+// replacesAfterExtracting finds a search_replace that writes text of its own after a regex_extractor.
+func replacesAfterExtracting(c component) string {
+	extracted := false
+	for _, p := range c.parts() {
+		extracted = extracted || p.Kind.Name == "regex_extractor"
+		own := groupReference.ReplaceAllString(p.Values["replaceString"].Text, "")
+		if extracted && p.Kind.Name == "search_replace" && strings.TrimSpace(own) != "" {
+			return p.Name
+		}
+	}
+	return ""
 }
