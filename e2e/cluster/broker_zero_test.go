@@ -104,7 +104,7 @@ func TestBrokerZeroIsZeroWhereverItShows(t *testing.T) {
 }
 
 func TestAClusterThatHasShown1000000KeepsIt(t *testing.T) {
-	tier.Long(t)
+	tier.Full(t) // it builds a release between the first and the last
 	t.Parallel()
 	const both = "broker,controller"
 	dir, nodes := harness.WorkDir(t), kraftNodes(t, 0, both, both, both)
@@ -117,7 +117,7 @@ func TestAClusterThatHasShown1000000KeepsIt(t *testing.T) {
 			n.Stop()
 		}
 	}
-	restart(harness.LastRelease(t).Wrap(t))
+	restart(harness.ReleaseBefore(t, harness.SixthRelease).Wrap(t))
 	restart(nil)
 	if owner := harness.LastLines(filepath.Join(dir, "0", "node"), 1); !strings.Contains(owner, `"name":"n1000000"`) {
 		t.Errorf("after the upgrade, the node is %s", owner)

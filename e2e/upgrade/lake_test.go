@@ -31,6 +31,10 @@ agents:
 func TestALakeOfTheReleaseKeepsItsColumnsAndOnlyANewOneIsStrict(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
+	harness.ForEachReleaseFrom(t, harness.FifthRelease, checkLakeColumns)
+}
+
+func checkLakeColumns(t *testing.T, from harness.Release) {
 	const fixed = `schema: '{"type":"record","name":"R","fields":[{"name":"at","type":{"type":"int","logicalType":"time-millis"}}]}'`
 	const topic = "channels: {in: {type: topic, topic: rows}}"
 	const file = "channels: {in: {type: file}}\n    sources: {r: {type: kafka, channels: [in], kafka: " +
@@ -38,7 +42,7 @@ func TestALakeOfTheReleaseKeepsItsColumnsAndOnlyANewOneIsStrict(t *testing.T) {
 	inputs := map[string][2]string{"fixed": {topic, fixed}, "typed": {topic, "input: connect"}, "fixedfile": {file, fixed}, "typedfile": {file, "input: connect"}}
 	const value = `{"at":1,"schema":{"type":"struct","fields":[{"field":"at","type":"int32","name":"io.debezium.time.Time"}]},"payload":{"at":1}}`
 	m := harness.Standalone(t)
-	m.Wrap = harness.LastRelease(t).Wrap(t)
+	m.Wrap = from.Wrap(t)
 	m.Start()
 	m.C.Create("rows", 1, 1)
 	deploy := func(age string) {

@@ -63,13 +63,17 @@ func TestAnAgentOfTheReleaseKeepsItsFolderLayout(t *testing.T) {
 			harness.ExpectExit(t, 0, "", "backup", in(data), in(as+".backup"))
 			harness.ExpectExit(t, 0, "", "restore", in(as+".backup"), in(as))
 		}
-		expect("release", flat, from.Wrap(t), "old", "a", "")
+		kept := flat
+		if from.Number >= harness.SixthRelease {
+			kept = nested
+		}
+		expect("release", kept, from.Wrap(t), "old", "a", "")
 		restore("old", "early")
-		expect("upgraded", flat, nil, "old", "a", "")
-		expect("renamed", flat, nil, "old", "b", "")
+		expect("upgraded", kept, nil, "old", "a", "")
+		expect("renamed", kept, nil, "old", "b", "")
 		restore("old", "late")
-		expect("restored-early", flat, nil, "early", "a", "")
-		expect("restored-late", flat, nil, "late", "b", "")
+		expect("restored-early", kept, nil, "early", "a", "")
+		expect("restored-late", kept, nil, "late", "b", "")
 		expect("chosen", nested, nil, "old", "b", "AGENT.sinks.k.pathHeaderAllowSlash = true\n")
 		expect("new", nested, nil, "new", "a", "")
 		restore("new", "copy")

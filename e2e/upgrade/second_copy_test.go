@@ -29,8 +29,12 @@ agents:
 func TestReadersOfTheReleaseGoBackOnlyInATopicThatItHasCopiedAgain(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
+	harness.ForEachReleaseFrom(t, harness.FifthRelease, checkReadersOfCopies)
+}
+
+func checkReadersOfCopies(t *testing.T, from harness.Release) {
 	source, n := harness.NewKafkaNode(t), harness.Standalone(t)
-	n.Wrap = harness.LastRelease(t).Wrap(t)
+	n.Wrap = from.Wrap(t)
 	n.Start()
 	there, here := harness.NewClient(t, kgo.SeedBrokers(source.Addr)), n.C.NewClient()
 	var written []string

@@ -3,6 +3,7 @@ package upgrade
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
@@ -33,8 +34,9 @@ func TestAnAgentFindsItsStoreWhereverTheReleasePutIt(t *testing.T) {
 					harness.Must(t, os.RemoveAll(filepath.Join(home, "web.log")))
 				}
 				a.mustDeliverOnlyItsLine(t, home, 1)
-				if moved, _ := os.ReadDir(filepath.Join(home, "data")); len(moved) > 0 {
-					t.Errorf("the upgrade has moved the store to %v", moved)
+				inDataDirs := from.Number >= harness.SixthRelease && strings.Contains(a.channel, dataDirs)
+				if entries, _ := os.ReadDir(filepath.Join(home, "data")); len(entries) > 0 != inDataDirs {
+					t.Errorf("the upgrade has moved the store: dataDirs has %v", entries)
 				}
 			})
 		}

@@ -33,6 +33,9 @@ var exemptions = map[string][]string{
 		"topologies/kinds hdfs.retryInterval",
 		"topologies/kinds query.timeout",
 	},
+	"a file's date, for which sluice never waits": {
+		"runtime/storeplace keepFor",
+	},
 	"the memory of a statistic, which a unit test ages": {
 		"actors/partition peakMemory",
 		"runtime/internal/balance rateWindow",

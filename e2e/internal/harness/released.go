@@ -35,6 +35,10 @@ const FourthRelease = 4
 // in the tier, delegation tokens, renames, and producer ids that differ between clusters.
 const FifthRelease = 5
 
+// SixthRelease is the Number of the first release with a broker 0, strict lakes, folders for a header's
+// slashes, and stores in dataDirs.
+const SixthRelease = 6
+
 // releases are oldest first.
 var releases = sync.OnceValues(func() (list []Release, err error) {
 	text, err := os.ReadFile(Root + "/.ci/released")
