@@ -121,7 +121,8 @@ func (t *taildir) loadPositions(wrote *fileio.OwnWrites) []position {
 	aboutOthers := len(entries) > 0 && !slices.ContainsFunc(entries, func(p position) bool { return t.matches(p.Path) })
 	newStore := !wrote.Known && len(t.stored.byName) == 0
 	byOther = byOther && !wrote.Has(text)
-	t.claim.contested = byOther && !t.claim.succeeds(newStore) && !(t.compat && newStore)
+	takesOver := t.claim.succeeds(newStore) || t.compat && newStore
+	t.claim.contested = byOther && !takesOver
 	facts := positionFacts{
 		newStore:   newStore,
 		restored:   wrote.Restored,
