@@ -121,8 +121,8 @@ func (t *taildir) loadPositions(wrote *fileio.OwnWrites) []position {
 	aboutOthers := len(entries) > 0 && !slices.ContainsFunc(entries, func(p position) bool { return t.matches(p.Path) })
 	newStore := !wrote.Known && len(t.stored.byName) == 0
 	byOther = byOther && !wrote.Has(text)
-	takesOver := t.claim.succeeds(newStore) || t.compat && newStore
-	t.claim.contested = byOther && !takesOver
+	asFlume := t.compat && newStore
+	t.claim.contested = byOther && !asFlume && !t.claim.succeeds(newStore)
 	facts := positionFacts{
 		newStore:   newStore,
 		restored:   wrote.Restored,
