@@ -44,7 +44,7 @@ type Config struct {
 	State State
 	// FirstStart keeps where "latest" was when this reader first ran. It may be nil.
 	FirstStart State
-	// Compat applies "latest" anew at each start, as Flume does.
+	// Compat applies "latest" again at each start, as Flume does.
 	Compat bool
 
 	Buffer Buffer // may be nil
