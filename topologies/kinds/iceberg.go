@@ -16,6 +16,7 @@ var icebergSink = &Kind{
 		Property{Name: "timeField", Type: String, Meaning: "The path of the field by whose day a new table of appends is partitioned; by default the record's timestamp."},
 		Property{Name: "headerColumns", Type: List, Meaning: "Headers that become columns of text, each named with a leading underscore."},
 		Property{Name: "addColumns", Type: Bool, Default: "true", Meaning: "Whether the table's schema grows with the records. If not, a record that needs another column is a dead letter."},
+		maxRewriteBytes,
 		Property{Name: "maintenance", Type: Bool, Default: "true", Meaning: "Whether the sink merges small files and manifests, expires snapshots and deletes its orphan files."},
 		Property{Name: "maxSnapshots", Type: Int, Default: "100", Min: 1, Max: 100_000, Meaning: "About how many snapshots maintenance keeps, unless the table has history.expire.max-snapshot-age-ms."},
 		Property{Name: "batchSize", Type: Int, Unit: "events", Default: "1000", Min: 1, Max: 100_000, Meaning: "Maximum events per batch."},

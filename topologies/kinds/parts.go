@@ -201,7 +201,7 @@ var serializers = []*Kind{
 			{Name: "schema", Type: String, Meaning: "The Avro schema of the rows, as JSON. Without this and schemaFile, the records decide on the columns."},
 			{Name: "schemaFile", Type: Path, Meaning: "A local file with that schema, read when the sink starts."},
 			{Name: "input", Type: Enum, Values: []string{"json", "avro", "registry", "connect"}, Default: "json", Meaning: "Whether a body is a JSON object, a binary Avro datum of the schema, Avro, Protobuf or JSON with the id of a schema in the registry, or the schema and payload of Kafka Connect's JsonConverter."},
-			{Name: "unknownFields", Type: Enum, Values: []string{"auto", "ignore", "reject", "keep"}, Default: "auto", Meaning: "Whether a value without a column is only counted, makes its event a dead letter, or goes into the JSON column _unknown. auto is ignore with a schema in the settings, and otherwise adds that column when it is first needed."},
+			{Name: "unknownFields", Type: Enum, Values: []string{"auto", "ignore", "reject", "keep"}, Default: "auto", Meaning: "Whether a value without a column is only counted, makes its event a dead letter, or goes into the JSON column _unknown. auto keeps it too: with a schema in the settings all files have that column, and otherwise it is added when it is first needed."},
 			{Name: "unwrap", Type: Enum, Values: []string{"none", "debezium"}, Default: "none", Meaning: "With debezium, a change event becomes its row with the columns _op and _source, dates and decimals get their types, and tombstones are skipped."},
 			{Name: "lake", Type: Enum, Values: []string{"auto", "strict", "new", "existing"}, Default: "auto", Meaning: "With strict, the files suit Spark and Iceberg. new and existing are the layouts of earlier releases. auto keeps the layout that the sink has had, and is strict for a new hdfs sink."},
 			{Name: "jsonTimes", Type: Bool, Default: "false", Meaning: "Whether new columns for JSON Schema's formats date-time and date are timestamps and dates, and not strings."},
@@ -210,6 +210,7 @@ var serializers = []*Kind{
 			{Name: "tombstones", Type: Enum, Values: []string{"reject", "skip", "row"}, Default: "reject", Meaning: "Whether an empty body is a dead letter, is left out, or is a row. With row, the body's fields are inside the column value, which is null for a tombstone."},
 			{Name: "compression", Type: Enum, Values: []string{"zstd", "snappy"}, Default: "zstd", Meaning: "The compression of pages."},
 			{Name: "rowGroupBytes", Type: Int, Unit: "bytes", Default: "16777216", Min: 1 << 16, Max: 1 << 30, Meaning: "The memory that a row group may take, compressed, before it is written."},
+			maxRewriteBytes,
 		},
 	},
 }
@@ -316,4 +317,10 @@ var pathManagers = []*Kind{
 var pathParts = []Property{
 	{Name: "prefix", Type: String, Meaning: "The file name prefix."},
 	{Name: "extension", Type: String, Meaning: "The extension of file names, without the dot."},
+}
+
+// maxRewriteBytes is a property of both kinds of table.
+var maxRewriteBytes = Property{
+	Name: "maxRewriteBytes", Type: Int, Unit: "bytes", Default: "21474836480", Max: 1 << 50,
+	Meaning: "The size up to which a table's files are rewritten to widen a column. In a larger table, a record that needs that is a dead letter.",
 }

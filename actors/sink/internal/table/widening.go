@@ -1,0 +1,45 @@
+package table
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/sluicehq/sluice/actors/sink/internal/widen"
+)
+
+// Widening is the error for a record whose values need wider columns than the table's files have.
+// The table is as it was. The sink either calls Set.Accept and rewrites the files, or calls
+// Set.Refuse, and then makes the row again. It is plain data, so that a sink can store it.
+type Widening struct {
+	Table   string         `json:"table"` // as in Columns
+	Changes []widen.Change `json:"changes"`
+	// Promotion says that readers can also read the old files with the new types, as an int for a
+	// long. A lake that is too large to rewrite accepts it all the same. Iceberg gets none.
+	Promotion bool `json:"promotion,omitempty"`
+}
+
+func (w *Widening) Error() string {
+	var columns []string
+	for _, c := range w.Changes {
+		columns = append(columns, strings.Join(c.Path, "."))
+	}
+	return "the table needs wider columns: " + strings.Join(columns, ", ")
+}
+
+// AsText answers a widen.InexactError. Set.Accept must follow.
+func (w *Widening) AsText(path []string) {
+	for i := range w.Changes {
+		if slices.Equal(w.Changes[i].Path, path) {
+			w.Changes[i].To, w.Promotion = widen.Text, false
+		}
+	}
+}
+
+// Misfit is the error for a record with a value that its column cannot hold, and cannot be widened for.
+// The record is a dead letter.
+type Misfit struct {
+	Field  string // its path
+	Reason string // with the remedy
+}
+
+func (m *Misfit) Error() string { return "field " + m.Field + ": " + m.Reason }
