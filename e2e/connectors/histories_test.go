@@ -98,12 +98,17 @@ func TestSchemaHistoriesLandInIcebergWithTheirValuesAndBounds(t *testing.T) {
 	testHistories(t, intoIceberg, harness.Times(9, 150, 3000))
 }
 
-// ../testdata/histories draws and checks the histories. SLUICE_HISTORIES is their count, or a
-// duration; their seeds count up from SLUICE_SEED.
+// ../testdata/histories draws and checks the histories.
 func testHistories(t *testing.T, target historyTarget, usual int) {
 	tier.Long(t)
 	target.packages(t)
 	t.Parallel()
+	repeatHistories(t, usual, historiesPerNode, func(t *testing.T, seed uint64, count int) int64 { return runHistories(t, target, seed, count) })
+}
+
+// repeatHistories calls run, which returns a count of records, for up to perNode histories at a
+// time. SLUICE_HISTORIES is their count, or a duration; their seeds count up from SLUICE_SEED.
+func repeatHistories(t *testing.T, usual, perNode int, run func(t *testing.T, seed uint64, count int) int64) {
 	wanted := cmp.Or(os.Getenv("SLUICE_HISTORIES"), strconv.Itoa(usual))
 	count, _ := strconv.Atoi(wanted)
 	duration, _ := time.ParseDuration(wanted)
@@ -113,12 +118,12 @@ func testHistories(t *testing.T, target historyTarget, usual int) {
 	var passed int
 	var records int64
 	for began := time.Now(); passed < count || time.Since(began) < duration; {
-		seed, size := harness.Seed()+uint64(passed), historiesPerNode
+		seed, size := harness.Seed()+uint64(passed), perNode
 		if count > 0 {
 			size = min(size, count-passed)
 		}
-		if !t.Run(fmt.Sprint(seed), func(t *testing.T) { records += runHistories(t, target, seed, size) }) {
-			t.Fatal("repeat one with SLUICE_SEED=N SLUICE_HISTORIES=1; SLUICE_KEEP=1 keeps its lake, and its schemas and values in N.txt")
+		if !t.Run(fmt.Sprint(seed), func(t *testing.T) { records += run(t, seed, size) }) {
+			t.Fatal("repeat one with SLUICE_SEED=N SLUICE_HISTORIES=1; SLUICE_KEEP=1 keeps its tables, and its input in N.txt or drift.log")
 		}
 		passed += size
 		t.Logf("%d histories with %d records passed in %v", passed, records, time.Since(began).Round(time.Second))
