@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -75,7 +76,16 @@ func startWarehouse(s *site) workload {
 	return load
 }
 
-func numberInJSON(number any) string { return fmt.Sprintf(`{"number":%v}`, number) }
+// recordsPerType is the span of driftOf in the Iceberg tables.
+const recordsPerType = 30
+
+func numberInJSON(number int) string {
+	field, text, isWord := driftOf(number, recordsPerType)
+	if isWord {
+		text = strconv.Quote(text)
+	}
+	return fmt.Sprintf(`{"number":%d,%q:%s}`, number, field, text)
+}
 
 func clickOf(number int) *kgo.Record {
 	return &kgo.Record{Topic: "clicks", Partition: int32(number % partitions), Value: []byte(numberInJSON(number))}
@@ -136,7 +146,11 @@ func (w *warehouse) compare(ctx context.Context, topic string, sent map[string]b
 		want[identity(string(r.Key), string(r.Value))] = string(r.Value)
 	}
 	for _, row := range rows {
-		value := numberInJSON(row["number"])
+		number, _ := strconv.Atoi(row["number"]) // or else the row is not what the topic has
+		if field, text, _ := driftOf(number, recordsPerType); row[field] != text {
+			return fmt.Errorf("table %s has %v, want %s in %s", topic, row, text, field)
+		}
+		value := numberInJSON(number)
 		id := identity(row["_key"], value)
 		if got[id] != "" {
 			return fmt.Errorf("table %s has %s twice: %s and %v", topic, id, got[id], row)

@@ -20,7 +20,7 @@ const parsedSource = `
         interceptors: {fields: {type: parse, format: logfmt}, mask: {type: redact, fields: [token]}}
         channels: [disk]`
 
-// linesPerColumn is after how many lines the parsed log has a new key.
+// linesPerColumn is after how many lines the parsed log has a new key, and a key a new type.
 const linesPerColumn = 20
 
 // parsed is a host's text log, which is parsed and masked there, and lands through a topic in a table without a schema.
@@ -42,23 +42,32 @@ func (p *parsed) log(path string) error {
 		return err
 	}
 	number := p.written.Load()
-	_, err = fmt.Fprintf(file, "number=%d msg=\"request %[1]d\" step%d=%[1]d token=secret-%[1]d\n", number, number/linesPerColumn)
+	field, text, _ := driftOf(int(number), linesPerColumn)
+	_, err = fmt.Fprintf(file, "number=%d msg=\"request %[1]d\" step%d=%[1]d token=secret-%[1]d %[3]s=%s\n", number, number/linesPerColumn, field, text)
 	p.written.Add(1)
 	return errors.Join(err, file.Close())
 }
 
 func (p *parsed) verify() error {
 	var files [][]int64
+	table := tableColumns{}
 	for _, path := range p.lake.files() {
 		data, err := os.ReadFile(path)
 		if err != nil {
 			return err
 		}
 		columns := parquettest.Read(p.site.t, data).Columns
+		if err := table.add(columns); err != nil {
+			return fmt.Errorf("%s: %w", path, err)
+		}
 		var numbers []int64
 		for row, value := range columns["number"].Strings() {
 			number := int64(binary.LittleEndian.Uint64([]byte(value)))
-			want := map[string]string{"number": value, "token": "***", "msg": fmt.Sprint("request ", number), fmt.Sprint("step", number/linesPerColumn): value}
+			field, text, _ := driftOf(int(number), linesPerColumn)
+			want := map[string]string{
+				"number": fmt.Sprint(number), "token": "***", "msg": fmt.Sprint("request ", number),
+				fmt.Sprint("step", number/linesPerColumn): fmt.Sprint(number), field: text,
+			}
 			if got := valuesOf(columns, row); !maps.Equal(got, want) {
 				return fmt.Errorf("%s: row %d is %q, want %q", path, number, got, want)
 			}

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"net/url"
 	"os"
@@ -69,7 +70,7 @@ func (t *typed) registry(n *node) *schema.Client {
 	return client
 }
 
-// avroSchema has one more field in each version, renames one, and widens a union while there are types.
+// avroSchema has one more field in each version, promotes that of the version before, renames one, and widens a union while there are types.
 func avroSchema(name string, version int) schema.Definition {
 	branches := []string{`"null"`, `"long"`, `"string"`, `"boolean"`, `"bytes"`}
 	renamed := `{"name":"name0","type":"long"}`
@@ -79,7 +80,11 @@ func avroSchema(name string, version int) schema.Definition {
 	choice := fmt.Sprintf(`{"name":"choice","type":[%s]}`, strings.Join(branches[:min(2+version, len(branches))], ","))
 	fields := []string{choice, `{"name":"number","type":"long"}`, renamed}
 	for i := range version {
-		fields = append(fields, fmt.Sprintf(`{"name":"added%d","type":"long","default":0}`, i))
+		typ := "double"
+		if i == version-1 {
+			typ = "long"
+		}
+		fields = append(fields, fmt.Sprintf(`{"name":"added%d","type":%q,"default":0}`, i, typ))
 	}
 	return schema.Definition{Text: fmt.Sprintf(`{"type":"record","name":%q,"fields":[%s]}`, name, strings.Join(fields, ","))}
 }
@@ -134,12 +139,16 @@ func (t *typed) encode(number int64) []byte {
 	defer t.mu.Unlock()
 	t.versions = append(t.versions, len(t.ids)-1)
 	value := binary.BigEndian.AppendUint32([]byte{0}, uint32(t.ids[len(t.ids)-1]))
-	if text := fmt.Sprint(number); len(t.ids) > 1 && number%2 == 1 {
+	if text := fmt.Sprint("n", number); len(t.ids) > 1 && number%2 == 1 {
 		value = append(binary.AppendVarint(binary.AppendVarint(value, 2), int64(len(text))), text...)
 	} else {
 		value = binary.AppendVarint(binary.AppendVarint(value, 1), number)
 	}
-	for range len(t.ids) + 1 {
+	value = binary.AppendVarint(binary.AppendVarint(value, number), number)
+	for range len(t.ids) - 2 {
+		value = binary.LittleEndian.AppendUint64(value, math.Float64bits(float64(number)))
+	}
+	if len(t.ids) > 1 {
 		value = binary.AppendVarint(value, number)
 	}
 	return value

@@ -13,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -212,7 +213,7 @@ func (tb *Table) read(t testing.TB, f iceberg.DataFile, schema *iceberg.Schema) 
 		rows[i] = Row{}
 		for _, column := range file.Columns {
 			if name, found := schema.FindColumnName(column.FieldID); found && column.Entries[i].Value != "" {
-				rows[i][name] = text(column.Type, []byte(column.Entries[i].Value))
+				rows[i][name] = Text(column, i)
 			}
 		}
 	}
@@ -222,14 +223,16 @@ func (tb *Table) read(t testing.TB, f iceberg.DataFile, schema *iceberg.Schema) 
 // The physical types of Parquet.
 const parquetInt32, parquetInt64, parquetDouble = 1, 2, 5
 
-func text(physical int, plain []byte) string {
-	switch physical {
+// Text returns a value of a flat column that is not null.
+func Text(column *parquettest.Column, row int) string {
+	plain := []byte(column.Entries[row].Value)
+	switch column.Type {
 	case parquetInt32:
 		return fmt.Sprint(int32(binary.LittleEndian.Uint32(plain)))
 	case parquetInt64:
 		return fmt.Sprint(int64(binary.LittleEndian.Uint64(plain)))
 	case parquetDouble:
-		return fmt.Sprint(math.Float64frombits(binary.LittleEndian.Uint64(plain)))
+		return strconv.FormatFloat(math.Float64frombits(binary.LittleEndian.Uint64(plain)), 'f', -1, 64)
 	}
 	return string(plain)
 }
