@@ -1,7 +1,6 @@
 package formats
 
 import (
-	"errors"
 	"strconv"
 
 	"github.com/sluicehq/sluice/internal/schema"
@@ -11,39 +10,22 @@ import (
 // ConnectDecimal is the name of Kafka Connect's decimal.
 const ConnectDecimal = "org.apache.kafka.connect.data.Decimal"
 
-// ConnectReader reads what Kafka Connect's JsonConverter writes: {"schema": …, "payload": …}.
+// ConnectTypes reads the schemas that Kafka Connect's JsonConverter writes beside each payload.
 // The zero value is ready. It is not safe for concurrent use.
-type ConnectReader struct {
+type ConnectTypes struct {
 	types map[string]*datum.Type // by their text, which has schema.MaxBytes in all
 	bytes int
 }
 
-var errNotConnect = errors.New(`it is not {"schema": …, "payload": …}: set schemas.enable=true for Connect's JsonConverter, or remove serializer.input`)
-
-// Read returns the payload of a body.
-func (r *ConnectReader) Read(body []byte) (datum.Value, error) {
-	v, err := readJSON(datum.Any, body)
-	if err != nil {
-		return v, err
-	}
-	text, hasSchema := v.Member("schema")
-	v, hasPayload := v.Member("payload")
-	if !hasSchema || !hasPayload {
-		return v, errNotConnect
-	}
-	v.Type, err = r.Type(text.Data)
-	return v, err
-}
-
-// Type returns the type that a schema, which is valid JSON, describes.
-func (r *ConnectReader) Type(text []byte) (*datum.Type, error) {
+// Of returns the type that a schema, which is valid JSON, describes.
+func (r *ConnectTypes) Of(text []byte) (*datum.Type, error) {
 	if t := r.types[string(text)]; t != nil {
 		return t, nil
 	}
 	return r.parse(string(text))
 }
 
-func (r *ConnectReader) parse(text string) (*datum.Type, error) {
+func (r *ConnectTypes) parse(text string) (*datum.Type, error) {
 	if len(text) > schema.MaxBytes {
 		return nil, errSchemaTooLarge
 	}

@@ -44,13 +44,15 @@ var unknownColumn = recordColumn{"unknown", `"string"`, func(dst []byte, p *Parq
 }}
 
 // changeColumns come from Debezium's envelope.
-var changeColumns = []recordColumn{envelopeColumn("op"), envelopeColumn("source")}
-
-func envelopeColumn(name string) recordColumn {
-	return recordColumn{name, `"string"`, func(dst []byte, p *Parquet, _ *record.Slab, _ int) ([]byte, error) {
-		text := typed.Text(nil, p.row.event, name)
+var changeColumns = []recordColumn{
+	{"op", `"string"`, func(dst []byte, p *Parquet, _ *record.Slab, _ int) ([]byte, error) {
+		op := p.row.change.Op
+		return datum.AppendNullable(dst, []byte{byte(op)}, op != 0), nil
+	}},
+	{"source", `"string"`, func(dst []byte, p *Parquet, _ *record.Slab, _ int) ([]byte, error) {
+		text := typed.Text(nil, p.row.change.Source.Value)
 		return datum.AppendNullable(dst, text, text != nil), nil
-	}}
+	}},
 }
 
 // readRecordColumns returns those of recordColumns, and then those of headerColumns.

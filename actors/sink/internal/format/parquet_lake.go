@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/actors/sink/internal/debezium"
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
-	"github.com/sluicehq/sluice/internal/schema/formats"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -63,7 +63,7 @@ func (p *Parquet) OpenLake(env api.Env, pattern string) (err error) {
 	}
 	t := &tables{env: env, unwrap: p.unwrap == "debezium"}
 	if t.versions = t.getVersions; p.input == "connect" {
-		t.connect = new(formats.ConnectReader)
+		t.connect = new(debezium.Connect)
 	}
 	if t.unwrap {
 		o.Lake += "+debezium"

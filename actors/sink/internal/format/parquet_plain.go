@@ -31,8 +31,7 @@ func newPlainJSON(pattern string, unwrap bool) *plainJSON {
 // read appends the name of the record's table to room.
 func (p *plainJSON) read(room []byte, s *record.Slab, i int) (b typedBody, err error) {
 	if b.Value, err = typed.ReadPlain(s.Body(i), "serializer.input"); err == nil && p.unwrap {
-		b.event = b.Value
-		b.Value, err = table.UnwrapPlain(b.event)
+		err = b.unwrap()
 	}
 	if err != nil {
 		return b, err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/sluicehq/sluice/actors/sink/internal/debezium"
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
 	"github.com/sluicehq/sluice/actors/sink/internal/typed"
 	"github.com/sluicehq/sluice/internal/schema"
@@ -19,9 +20,10 @@ const maxUnflushedBytes = 8 << 20
 // parquetRow is the row of one record.
 type parquetRow struct {
 	table.Row
-	written datum.Value // Named, with the names of its own schema
-	event   datum.Value // the whole body, if it is unwrapped
-	unknown int         // values without a column
+	written datum.Value    // Named, with the names of its own schema
+	event   datum.Value    // the whole body, if it is unwrapped
+	change  debezium.Event // of event
+	unknown int            // values without a column
 	layout  *layout
 }
 
@@ -85,17 +87,10 @@ func (p *Parquet) Loaded() (tableName string, _ typed.Values) {
 }
 
 // IsRemoval reports whether the loaded row is a deletion or truncation from Debezium. It works on nil.
-func (p *Parquet) IsRemoval() bool {
-	if p == nil || p.row.event.Data == nil {
-		return false
-	}
-	var room [16]byte
-	op := typed.Text(room[:0], p.row.event, "op")
-	return string(op) == "d" || string(op) == "t"
-}
+func (p *Parquet) IsRemoval() bool { return p != nil && p.row.change.Removes() }
 
 // ChangeTime returns the text of the time at which the database made the loaded change.
-func (p *Parquet) ChangeTime() []byte { return typed.Text(nil, p.row.event, "source", "ts_ms") }
+func (p *Parquet) ChangeTime() []byte { return typed.Text(nil, p.row.change.Source.Value, "ts_ms") }
 
 // LayoutName is a hash of the loaded row's columns, for the name of its file; "" unless p.Evolves. It works on nil.
 func (p *Parquet) LayoutName() string {

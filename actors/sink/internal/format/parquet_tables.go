@@ -3,14 +3,15 @@ package format
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/actors/sink/internal/debezium"
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
 	"github.com/sluicehq/sluice/actors/sink/internal/typed"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/schema/datum"
-	"github.com/sluicehq/sluice/internal/schema/formats"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -18,8 +19,8 @@ import (
 type tables struct {
 	*table.Set
 	env     api.Env
-	connect *formats.ConnectReader // nil for other inputs
-	plain   *plainJSON             // likewise
+	connect *debezium.Connect // nil for other inputs
+	plain   *plainJSON        // likewise
 	unwrap  bool
 	opener  typed.Opener
 	room    [typed.RoomBytes]byte
@@ -33,9 +34,23 @@ type tables struct {
 // typedBody is the body of an event as it was written.
 type typedBody struct {
 	table.Record
-	event   datum.Value
+	event   datum.Value // the whole body, if it is unwrapped
+	change  debezium.Event
 	schema  schema.Schema // nil without a registry
 	payload []byte
+}
+
+// unwrap replaces a change event by its row.
+func (b *typedBody) unwrap() (err error) {
+	b.event = b.Value
+	b.change, err = debezium.Open(b.event)
+	if errors.Is(err, debezium.ErrWrapped) {
+		return fmt.Errorf("%w: set serializer.input = connect", err)
+	}
+	if err == nil {
+		b.Value, err = b.change.Row()
+	}
+	return err
 }
 
 func (t *tables) read(s *record.Slab, i int) (b typedBody, err error) {
@@ -45,8 +60,10 @@ func (t *tables) read(s *record.Slab, i int) (b typedBody, err error) {
 		b.Value, err = typed.Read(b.schema, t.room[:], b.payload)
 	}
 	if err == nil && t.unwrap {
-		b.event = b.Value
-		b.Value, err = table.Unwrap(b.event)
+		err = b.unwrap()
+	}
+	if errors.Is(err, debezium.ErrNotConnect) {
+		err = fmt.Errorf("%w, or remove serializer.input", err)
 	}
 	b.Topic, _ = s.Header(i, "topic") // as %{topic} has it
 	return b, err
@@ -61,7 +78,7 @@ func (t *tables) loadPlain(r *parquetRow, dst []byte, s *record.Slab, i int) err
 	if err == nil && r.Columns.Avro == "" {
 		r.Data = r.Data[:0] // nor is there a column "value"
 	}
-	r.event, r.unknown = b.event, r.Unmapped.Len()
+	r.event, r.change, r.unknown = b.event, b.change, r.Unmapped.Len()
 	return err
 }
 
@@ -78,7 +95,7 @@ func (t *tables) load(r *parquetRow, dst []byte, s *record.Slab, i int) error {
 	if err == nil && r.Mismatched && b.schema != nil { // only a valid value is worth keeping
 		err = schema.Validate(context.Background(), b.schema, b.payload)
 	}
-	r.written, r.event = b.Value, b.event
+	r.written, r.event, r.change = b.Value, b.event, b.change
 	if r.unknown = r.Unmapped.Len() + r.Ignored; err == nil && r.Unmapped.Len() > 0 && !r.Columns.Unmapped {
 		r.Columns, err = t.KeepUnmapped(r.Columns)
 	}

@@ -3,7 +3,7 @@ package table
 import (
 	"testing"
 
-	"github.com/sluicehq/sluice/internal/schema/formats"
+	"github.com/sluicehq/sluice/actors/sink/internal/debezium"
 	"github.com/sluicehq/sluice/internal/testing/fuzztest"
 )
 
@@ -20,7 +20,7 @@ func FuzzConnectRecordsShareATable(f *testing.F) {
 		fuzztest.LimitAllocation(t, len(first)+len(second))
 		s := newSink(t, Options{ConnectTypes: true})
 		for _, body := range [][]byte{first, second} {
-			if v, err := new(formats.ConnectReader).Read(body); err == nil {
+			if v, err := new(debezium.Connect).Read(body); err == nil {
 				_, _ = s.land(Record{Value: v})
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/actors/sink/internal/debezium"
 	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/membudget"
@@ -412,9 +413,13 @@ func TestAChangeEventBecomesItsRow(t *testing.T) {
 		`{"op":"d","before":{"n":{"scale":-30,"value":"AQ=="}},"after":null}`:                   `{"on":null,"price":null,"n":null} {"n":1000000000000000000000000000000}`,
 		`{"op":"t"}`: `{"on":null,"price":null,"n":null}`,
 	} {
-		v, err := new(formats.ConnectReader).Read([]byte(`{"schema":{"type":"struct","fields":[{"field":"before",` + row + `},{"field":"after",` + row + `}]},"payload":` + payload + `}`))
+		v, err := new(debezium.Connect).Read([]byte(`{"schema":{"type":"struct","fields":[{"field":"before",` + row + `},{"field":"after",` + row + `}]},"payload":` + payload + `}`))
+		var event debezium.Event
 		if err == nil {
-			v, err = Unwrap(v)
+			event, err = debezium.Open(v)
+		}
+		if err == nil {
+			v, err = event.Row()
 		}
 		if err != nil {
 			t.Fatal(err)

@@ -6,11 +6,10 @@ import (
 	"fmt"
 
 	"github.com/sluicehq/sluice/actors/internal/recordfield"
+	"github.com/sluicehq/sluice/actors/sink/internal/debezium"
 	"github.com/sluicehq/sluice/actors/sink/internal/typed"
-	"github.com/sluicehq/sluice/internal/encoding/jsonscan"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/schema/datum"
-	"github.com/sluicehq/sluice/internal/schema/formats"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -18,8 +17,8 @@ import (
 type body struct {
 	// Value has no Data in a tombstone. Of a change event, it is the row once that is unwrapped.
 	datum.Value
-	input string // the form that it has: never auto
-	change
+	input  string         // the form that it has: never auto
+	change debezium.Event // zero unless it is an open change event
 
 	schema  schema.Schema // nil without a registry
 	payload []byte
@@ -30,7 +29,7 @@ type reader struct {
 	input   string // the setting
 	schemas *schema.Decoder
 	opener  typed.Opener
-	connect formats.ConnectReader
+	connect debezium.Connect
 }
 
 // Detect returns the format of a topic from its first usable record. The error is ErrSkip for a
@@ -51,11 +50,11 @@ func Detect(o Options, s *record.Slab, i int) (Format, error) {
 	}
 	err = b.open()
 	switch {
-	case o.Unwrap != unwrapDebezium && (b.op == 0 || !b.hasSourceTime()):
+	case o.Unwrap != unwrapDebezium && !b.change.Source.HasTime():
 		return f, nil
 	case err != nil:
 		return f, err
-	case b.op == 0, b.op == opTruncate, b.op == opMessage:
+	case b.Data == nil, b.change.Op == debezium.Truncate, b.change.Op == debezium.Message:
 		return f, ErrSkip
 	}
 	if err = b.unwrap(); o.Unwrap == unwrapDebezium && err != nil {
@@ -90,7 +89,7 @@ func hasSchemaID(s *record.Slab, i int) bool {
 	return ok
 }
 
-var errNotConnect = errors.New(`it is not {"schema": …, "payload": …}: set schemas.enable=true for Connect's JsonConverter, or input = auto`)
+var errNotConnect = fmt.Errorf("%w, or input = auto", debezium.ErrNotConnect)
 
 func (r *reader) readJSON(text []byte) (b body, err error) {
 	b.input = inputJSON
@@ -98,7 +97,7 @@ func (r *reader) readJSON(text []byte) (b body, err error) {
 	if err != nil || r.input == inputJSON {
 		return b, err
 	}
-	payload, isConnect, err := r.payloadOf(b.Value)
+	payload, isConnect, err := r.connect.Payload(b.Value)
 	switch {
 	case err != nil:
 		return b, err
@@ -115,30 +114,26 @@ func (r *reader) readJSON(text []byte) (b body, err error) {
 	return b, nil
 }
 
-// payloadOf returns the payload of v, if v is JSON that Connect's JsonConverter has written with a schema or with null.
-func (r *reader) payloadOf(v datum.Value) (payload datum.Value, isConnect bool, err error) {
-	if v.Data[0] != '{' {
-		return v, false, nil
+var errNoChange = fmt.Errorf("%w; unwrap = none takes records as they are", debezium.ErrNoEvent)
+
+// open reads the envelope of a change event. JSON's null is a tombstone.
+func (b *body) open() (err error) {
+	if b.Data == nil || b.IsNull() {
+		b.Data = nil
+		return nil
 	}
-	var text []byte
-	members := jsonscan.Open(v.Data)
-	for name := members.Next(); name != nil; name = members.Next() {
-		switch string(name) {
-		case `"schema"`:
-			text = members.Next()
-		case `"payload"`:
-			payload = datum.Value{Type: datum.Any, Data: members.Next(), IsJSON: true}
-		default:
-			return v, false, nil
-		}
+	b.change, err = debezium.Open(b.Value)
+	if err != nil {
+		return errNoChange
 	}
-	if text == nil || payload.Data == nil || text[0] != '{' && text[0] != 'n' {
-		return v, false, nil
+	return nil
+}
+
+// unwrap replaces an open change event by its row.
+func (b *body) unwrap() (err error) {
+	b.Value, err = b.change.Row()
+	if err != nil {
+		return errNoChange
 	}
-	payload.Type, err = r.connect.Type(text)
-	if payload.Type == datum.Any && text[0] == '{' {
-		_, isConnect = datum.Value{Type: datum.Any, Data: text, IsJSON: true}.Member("type")
-		return payload, isConnect, nil
-	}
-	return payload, true, err
+	return nil
 }

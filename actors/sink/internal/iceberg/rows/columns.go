@@ -132,9 +132,9 @@ var upsertChangeColumns = []recordColumn{
 }
 
 var appendChangeColumns = []recordColumn{
-	{name: "_op", types: stringTypes, append: func(dst []byte, e *event) []byte { return datum.AppendNullable(dst, []byte{e.op}, true) }},
+	{name: "_op", types: stringTypes, append: func(dst []byte, e *event) []byte { return datum.AppendNullable(dst, []byte{byte(e.change.Op)}, true) }},
 	{name: "_source", types: stringTypes, append: func(dst []byte, e *event) []byte {
-		text := typed.Text(e.room[:0], e.source)
+		text := typed.Text(e.room[:0], e.change.Source.Value)
 		return datum.AppendNullable(dst, text, text != nil)
 	}},
 }

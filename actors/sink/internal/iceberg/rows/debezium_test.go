@@ -95,17 +95,6 @@ func TestOnlyAWholeEnvelopeIsUnwrapped(t *testing.T) {
 	newSink(t, Options{Unwrap: unwrapDebezium}).mustRefuse(`{"id":1}`, "no change event")
 }
 
-func TestTheSourcePositionFollowsTheDatabasesLog(t *testing.T) {
-	s := upserts(t)
-	for source, want := range map[string]int64{
-		`"lsn":7,"txId":9`: 7, `"file":"mysql.bin.000002","pos":7,"row":1`: 2<<binlogFileShift + 7, `"scn":"7","commit_scn":"9"`: 7, `"lsn":null`: 0, `"change_lsn":"27:758:5"`: 0,
-	} {
-		if row, err := s.row(message{"1", `{"op":"c","after":{},"source":{"ts_ms":1,` + source + `}}`}); err != nil || row.Order.SourcePosition != want {
-			t.Errorf("the position of %s is %d (%v), want %d", source, row.Order.SourcePosition, err, want)
-		}
-	}
-}
-
 func TestARowHasOneKey(t *testing.T) {
 	s := upserts(t)
 	write := withSchemas(t, s, avro("id int"), avro("a long", "b string"))

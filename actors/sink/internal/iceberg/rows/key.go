@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 
+	"github.com/sluicehq/sluice/actors/sink/internal/debezium"
 	"github.com/sluicehq/sluice/actors/sink/internal/typed"
 	"github.com/sluicehq/sluice/internal/encoding/jsonscan"
 	"github.com/sluicehq/sluice/internal/schema/datum"
@@ -22,7 +23,7 @@ func (r *reader) key(dst []byte, f Format, s *record.Slab, i int) (_ []byte, ok 
 	if !f.Debezium && f.Input != inputConnect || !bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) || !jsonscan.Valid(text) {
 		return append(dst, text...), true, nil
 	}
-	v, isConnect, err := r.payloadOf(datum.Value{Type: datum.Any, Data: bytes.TrimSpace(text), IsJSON: true})
+	v, isConnect, err := r.connect.Payload(datum.Value{Type: datum.Any, Data: bytes.TrimSpace(text), IsJSON: true})
 	switch {
 	case err != nil, v.IsNull():
 		return dst, false, err
@@ -38,16 +39,16 @@ func (r *reader) key(dst []byte, f Format, s *record.Slab, i int) (_ []byte, ok 
 // spell otherwise than the key converter matches no key.
 func (r *reader) otherKey(e *event) []byte {
 	var text []byte
-	switch e.op {
-	case opDelete:
+	switch e.change.Op {
+	case debezium.Delete:
 		text, _ = e.slab.Header(e.index, "__debezium.newkey")
-	case opCreate:
+	case debezium.Create:
 		text, _ = e.slab.Header(e.index, "__debezium.oldkey")
 	}
 	if !bytes.HasPrefix(text, []byte("{")) || !jsonscan.Valid(text) {
 		return nil
 	}
-	v, _, err := r.payloadOf(datum.Value{Type: datum.Any, Data: text, IsJSON: true})
+	v, _, err := r.connect.Payload(datum.Value{Type: datum.Any, Data: text, IsJSON: true})
 	if err != nil || v.Data[0] != '{' {
 		return nil
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/apache/iceberg-go"
 
 	"github.com/sluicehq/sluice/actors/internal/recordfield"
+	"github.com/sluicehq/sluice/actors/sink/internal/debezium"
 	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
 	"github.com/sluicehq/sluice/actors/sink/internal/typed"
@@ -95,7 +96,7 @@ func (m *Maker) Row(dst []byte, batch []record.View, s *record.Slab, i int) (row
 	if err != nil {
 		return Row{}, err
 	}
-	row.Order, row.Creates = e.order(), e.op == opCreate
+	row.Order, row.Creates = e.order(), e.change.Op == debezium.Create
 	if m.upsert && row.Op != Truncate {
 		row.Key, row.OtherKey = e.key, m.reader.otherKey(e)
 	}
@@ -148,8 +149,8 @@ func (m *Maker) read(e *event) (op Op, err error) {
 		return op, err
 	}
 	e.readPosition()
-	if m.upsert && e.op != 0 {
-		e.sourceMs, e.sourcePosition = e.position()
+	if m.upsert && e.change.Op != 0 {
+		e.sourceMs, e.sourcePosition = e.change.Source.Position()
 	}
 	if op == Truncate || m.mapping.Columns[KeyColumn] == 0 {
 		return op, nil
@@ -185,11 +186,11 @@ func (m *Maker) operation(b *body) (Op, error) {
 		}
 	}
 	switch {
-	case b.op == opMessage, b.Data == nil && !m.upsert:
+	case b.change.Op == debezium.Message, b.Data == nil && !m.upsert:
 		return Put, ErrSkip
-	case b.Data == nil, b.op == opDelete && m.upsert:
+	case b.Data == nil, b.change.Op == debezium.Delete && m.upsert:
 		return Delete, nil
-	case b.op == opTruncate && m.upsert:
+	case b.change.Op == debezium.Truncate && m.upsert:
 		return Truncate, nil
 	case m.format.Debezium:
 		return Put, b.unwrap()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/apache/iceberg-go"
 
+	"github.com/sluicehq/sluice/actors/sink/internal/debezium"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/datafile"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 )
@@ -64,7 +65,7 @@ func isPlaceholderList(v datum.Value) bool {
 	count, spelled, isItem := 0, 0, false
 	for items := datum.ItemsOf(v.Type, v.Data); items.Next(); count++ {
 		item := datum.Value{Type: v.Type.Items, Data: items.Data}
-		if count < len(placeholder) && numberOf(item) == int64(placeholder[count]) {
+		if count < len(placeholder) && debezium.Number(item) == int64(placeholder[count]) {
 			spelled++
 		}
 		isItem = count == 0 && isPlaceholder(item)

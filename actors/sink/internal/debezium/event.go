@@ -1,0 +1,143 @@
+// Package debezium reads Debezium's change events, and the {schema, payload} wrapper of Connect's
+// JsonConverter, for lakes and Iceberg tables.
+package debezium
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/sluicehq/sluice/actors/sink/internal/escape"
+	"github.com/sluicehq/sluice/internal/schema/datum"
+)
+
+// Op is the operation of a change event.
+type Op byte
+
+// The operations.
+const (
+	Create   Op = 'c'
+	Read     Op = 'r' // by a snapshot
+	Update   Op = 'u'
+	Delete   Op = 'd'
+	Truncate Op = 't'
+	Message  Op = 'm' // in the database's log; it has no row
+)
+
+const allOps = "crudtm"
+
+// Event is the envelope of a change event. It points into the value that it was opened from.
+// The zero Event stands for a record that is none.
+type Event struct {
+	Op     Op
+	Source Source
+
+	before, after datum.Value // each has no Data if it is missing
+	// rowType is that of after, or nil if the schema has no such record or there is no schema.
+	rowType         *datum.Type
+	isJSON, isPlain bool
+}
+
+// The errors of Open and Row.
+var (
+	ErrNoEvent = errors.New("it is no change event of Debezium, with op, source and the rows before and after")
+	// ErrWrapped is for JSON that must go through Connect.Read first.
+	ErrWrapped = errors.New("it has its schema beside its payload")
+)
+
+// Open reads the envelope of v, which has a schema or is JSON of the type datum.Any.
+func Open(v datum.Value) (Event, error) {
+	e := Event{rowType: rowTypeOf(v), isJSON: v.IsJSON, isPlain: v.Type == datum.Any}
+	var op []byte
+	hasPayload := false
+	for name, member := range v.Members {
+		switch string(name) {
+		case "op":
+			op = textOf(member)
+		case "source":
+			e.Source = Source{member}
+		case "before":
+			e.before = member
+		case "after":
+			e.after = member
+		case "payload":
+			hasPayload = true
+		}
+	}
+	switch {
+	case op == nil && hasPayload && e.isPlain:
+		return Event{}, ErrWrapped
+	case len(op) != 1, strings.IndexByte(allOps, op[0]) < 0:
+		return Event{}, ErrNoEvent
+	case e.Source.Data == nil && e.rowType == nil: // op alone is a common name
+		return Event{}, ErrNoEvent
+	}
+	e.Op = Op(op[0])
+	return e, nil
+}
+
+func rowTypeOf(envelope datum.Value) *datum.Type {
+	after := envelope.Branch().Type.Target().FieldType("after")
+	if after == nil {
+		return nil
+	}
+	types, _ := after.Alternatives()
+	if len(types) != 1 || types[0].Kind != datum.Record {
+		return nil
+	}
+	return types[0]
+}
+
+// Removes reports whether e is a deletion or a truncation.
+func (e *Event) Removes() bool { return e.Op == Delete || e.Op == Truncate }
+
+var emptyObject = []byte("{}")
+
+// Row returns the row after the change, or before a deletion. That of a truncation has no Data
+// or, without a schema, is an empty object.
+func (e *Event) Row() (datum.Value, error) {
+	if !e.isPlain && e.rowType == nil {
+		return datum.Value{}, ErrNoEvent
+	}
+	for _, row := range [...]datum.Value{e.after, e.before} {
+		switch {
+		case row.Data == nil, row.IsNull():
+		case !e.isPlain:
+			return row.Branch(), nil
+		case row.Data[0] == '{':
+			return row, nil
+		}
+	}
+	switch {
+	case !e.isPlain:
+		return datum.Value{Type: e.rowType, IsJSON: e.isJSON}, nil
+	case e.Removes():
+		return datum.Value{Type: datum.Any, Data: emptyObject, IsJSON: true}, nil
+	}
+	return datum.Value{}, ErrNoEvent
+}
+
+// textOf returns a string, with the escapes that JSON may have, and nil for other values.
+func textOf(v datum.Value) []byte {
+	v = v.Branch()
+	switch {
+	case v.IsJSON && v.Data[0] == '"':
+		return v.Data[1 : len(v.Data)-1]
+	case !v.IsJSON && v.Type.Kind == datum.String:
+		return v.Content()
+	}
+	return nil
+}
+
+// Number returns an integer, which may be a string, and 0 for other values.
+func Number(v datum.Value) (n int64) {
+	v = v.Branch()
+	switch {
+	case textOf(v) != nil:
+		n, _ = escape.ParseMillis(textOf(v))
+	case v.IsJSON:
+		n, _ = escape.ParseMillis(v.Data)
+	case v.Type.Kind == datum.Int, v.Type.Kind == datum.Long:
+		n, _ = datum.CutLong(v.Data)
+	}
+	return n
+}
