@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/deadletter"
 	"github.com/sluicehq/sluice/actors/internal/runloop"
 	"github.com/sluicehq/sluice/actors/sink/internal/java"
+	"github.com/sluicehq/sluice/actors/sink/internal/refusal"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
@@ -137,6 +138,11 @@ func (d *drain) turn(ctx context.Context, i int) error {
 	if err == nil {
 		began := time.Now()
 		err = o.deliver(ctx)
+		if errors.Is(err, refusal.ErrCommitFirst) {
+			o.commits <- o.cut()
+			o.letters = o.letters[:0]
+			err = o.deliver(ctx)
+		}
 		o.shrink.note(l.Records, time.Since(began), err)
 		o.lookahead = lookaheadAfter(l, err)
 	}
