@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,14 +12,14 @@ import (
 	"github.com/sluicehq/sluice/topologies"
 )
 
-// TableStatus says how far an iceberg sink is with one table.
+// TableStatus says how far a sink is with an Iceberg table or a Parquet lake.
 type TableStatus tablestatus.Status
 
 // tablesNamedMax limits the causes in a sink's reason, and the tables named for each. Its Tables have all.
 const tablesNamedMax = 3
 
 // showTables adds the tables to a sink's status. A table that cannot commit puts a running sink into
-// backoff, and a table's warning is the sink's while none is stalled.
+// backoff, and a table's progress or warning is the sink's while none is stalled.
 func (k *SinkStatus) showTables(list []tablestatus.Status, now time.Time) {
 	var stalled []TableStatus
 	for _, t := range list {
@@ -29,7 +30,7 @@ func (k *SinkStatus) showTables(list []tablestatus.Status, now time.Time) {
 		}
 	}
 	if len(stalled) == 0 {
-		k.addReasons(describeTables(k.Tables, func(t TableStatus) string { return t.Warning }, func([]TableStatus) string { return "" }))
+		k.addReasons(describeTables(k.Tables, func(t TableStatus) string { return cmp.Or(t.Progress, t.Warning) }, func([]TableStatus) string { return "" }))
 		return
 	}
 	// The sink's own reason is usually one of these causes without the age, that of the attempt before, or that of a restart which fails alike.
