@@ -18,6 +18,14 @@ type stored struct {
 
 func (s *stored) repeated() bool { return s.RepetitionType.V == format.Repeated }
 
+// child returns nil if s has none of that name.
+func (s *stored) child(name string) *stored {
+	if i := slices.IndexFunc(s.children, func(c *stored) bool { return c.Name == name }); i >= 0 {
+		return s.children[i]
+	}
+	return nil
+}
+
 // storedSchema makes a tree of a footer's elements, and counts its columns.
 func storedSchema(elements []format.SchemaElement) (root *stored, columns int, err error) {
 	var next func(def, rep uint8, depth int) (*stored, error)
@@ -62,13 +70,14 @@ type step struct {
 	cursors  []*cursor // all that are read at or below it: at least one if it is stored and not the root
 	children []*step   // a record's fields, a list's element, or a map's key and value
 	convert  converter // of a leaf
+	byName   bool      // fields are matched by name, and not by id
 
 	// witness is the only cursor of a record without any wanted field. Its levels say where the record is.
 	witness *cursor
 }
 
-func plan(want *node, have *stored) (*step, error) {
-	s := &step{want: want, stored: have}
+func plan(want *node, have *stored, byName bool) (*step, error) {
+	s := &step{want: want, stored: have, byName: byName}
 	var err error
 	switch {
 	case have == nil && !want.nullable:
@@ -94,7 +103,7 @@ func errShape(want *node) error {
 }
 
 func (s *step) addChild(want *node, have *stored) error {
-	child, err := plan(want, have)
+	child, err := plan(want, have, s.byName)
 	s.children = append(s.children, child)
 	s.cursors = append(s.cursors, child.cursors...)
 	return err
@@ -104,13 +113,17 @@ func (s *step) planRecord() error {
 	byID := make(map[int]*stored, len(s.stored.children))
 	for _, child := range s.stored.children {
 		id := int(child.FieldID)
-		if id == 0 || byID[id] != nil {
+		if !s.byName && (id == 0 || byID[id] != nil) {
 			return unsupported("a file whose field %q has no id of its own", child.Name)
 		}
 		byID[id] = child
 	}
 	for _, f := range s.want.fields {
-		if err := s.addChild(f.typ, byID[f.typ.id]); err != nil {
+		have := byID[f.typ.id]
+		if s.byName {
+			have = s.stored.child(f.name)
+		}
+		if err := s.addChild(f.typ, have); err != nil {
 			return datum.InField(f.name, err)
 		}
 	}

@@ -29,6 +29,7 @@ func unsupported(format string, args ...any) error {
 type Reader struct {
 	source  source
 	footer  *format.FileMetaData
+	stored  *stored
 	root    *step
 	cursors []*cursor
 	row     []byte
@@ -36,6 +37,24 @@ type Reader struct {
 
 // NewReader reads the footer. A nullable column of as that the file lacks will be null.
 func NewReader(file io.ReaderAt, size int64, as *Schema) (*Reader, error) {
+	r, err := openReader(file, size)
+	if err == nil {
+		err = r.readAs(as, false)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+func (r *Reader) readAs(schema *Schema, byName bool) (err error) {
+	r.root, err = plan(schema.root, r.stored, byName)
+	r.cursors = r.root.cursors
+	return err
+}
+
+// openReader reads the footer. readAs must follow before rows are read.
+func openReader(file io.ReaderAt, size int64) (*Reader, error) {
 	r := &Reader{source: source{file: file, size: size}}
 	var err error
 	if r.footer, err = r.source.readFooter(); err != nil {
@@ -55,10 +74,7 @@ func NewReader(file io.ReaderAt, size int64, as *Schema) (*Reader, error) {
 	if rows != r.footer.NumRows {
 		return nil, damaged("its row groups have %d of %d rows", rows, r.footer.NumRows)
 	}
-	if r.root, err = plan(as.root, stored); err != nil {
-		return nil, err
-	}
-	r.cursors = r.root.cursors
+	r.stored = stored
 	return r, nil
 }
 

@@ -213,7 +213,7 @@ func (s *shredder) leaf(n *node) ([]byte, error) {
 	}
 	switch {
 	case n.storedAs == asText:
-		s.text = appendTimeText(s.text[:0], n.clock, v)
+		s.text = n.clock.AppendText(s.text[:0], v)
 		return s.text, err
 	case n.storedAs == asMicros && n.clock.Infinite(v) == 0:
 		v *= 1000 // storedTime has left room

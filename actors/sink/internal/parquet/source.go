@@ -80,21 +80,30 @@ func recoverDamage(err *error) {
 	}
 }
 
+// locate returns where the pages of a column's chunk are.
+func (s *source) locate(chunk *format.ColumnChunk, column string) (start, size int64, _ error) {
+	start, size = chunk.MetaData.DataPageOffset, chunk.MetaData.TotalCompressedSize
+	if dictionary := chunk.MetaData.DictionaryPageOffset; dictionary > 0 && dictionary < start {
+		start = dictionary
+	}
+	switch {
+	case chunk.FilePath != "" || len(chunk.EncryptedColumnMetadata) > 0:
+		return 0, 0, unsupported("an encrypted or external column")
+	case start < 0 || size < 0 || size > s.size-start:
+		return 0, 0, damaged("column %s lies outside the file", column)
+	}
+	return start, size, nil
+}
+
 // open puts the cursors at the start of a row group.
 func (s *source) open(group *format.RowGroup, cursors []*cursor) error {
 	var windows []*window
 	var total int64
 	for _, c := range cursors {
 		chunk := &group.Columns[c.stored.column]
-		start, size := chunk.MetaData.DataPageOffset, chunk.MetaData.TotalCompressedSize
-		if dictionary := chunk.MetaData.DictionaryPageOffset; dictionary > 0 && dictionary < start {
-			start = dictionary
-		}
-		switch {
-		case chunk.FilePath != "" || len(chunk.EncryptedColumnMetadata) > 0:
-			return unsupported("an encrypted or external column")
-		case start < 0 || size < 0 || size > s.size-start:
-			return damaged("column %s lies outside the file", c.stored.Name)
+		start, size, err := s.locate(chunk, c.stored.Name)
+		if err != nil {
+			return err
 		}
 		c.open(&chunk.MetaData)
 		c.window = window{file: s, next: start, end: start + size, store: c.window.store}

@@ -36,10 +36,10 @@ func (s *statistics) observe(c *column, v []byte) {
 	s.seen = true
 }
 
-func (s *statistics) encode(c *column, out *compact) {
-	out.i64(3, s.nulls)
+// bounds returns nil if the footer gets none.
+func (s *statistics) bounds(c *column) (low, high []byte) {
 	if !s.seen || s.unusable {
-		return
+		return nil, nil
 	}
 	if c.isFloat() { // the format wants a zero to be -0 as a minimum and +0 as a maximum
 		if floatOf(s.min) == 0 {
@@ -49,8 +49,7 @@ func (s *statistics) encode(c *column, out *compact) {
 			s.max[c.width-1] = 0
 		}
 	}
-	out.string(5, string(s.max))
-	out.string(6, string(s.min))
+	return append([]byte{}, s.min...), append([]byte{}, s.max...) // an empty text is a bound too
 }
 
 func (c *column) isFloat() bool { return c.typ == typeFloat || c.typ == typeDouble }

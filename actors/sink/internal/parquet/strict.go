@@ -1,7 +1,6 @@
 package parquet
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/sluicehq/sluice/internal/schema/datum"
@@ -58,21 +57,5 @@ func (n *node) hasIDs() bool {
 // AppendTimeText appends the text that a strict file has for a time of day or a timestamp in nanoseconds.
 func AppendTimeText(dst []byte, c *datum.Clock, count int64) ([]byte, error) {
 	count, err := storedTime(c, count)
-	return appendTimeText(dst, c, count), err
-}
-
-// appendTimeText writes ISO 8601 with a fixed number of digits, so that the texts sort as the times do.
-func appendTimeText(dst []byte, c *datum.Clock, count int64) []byte {
-	switch sign := c.Infinite(count); {
-	case sign > 0:
-		return append(dst, "infinity"...)
-	case sign < 0:
-		return append(dst, "-infinity"...)
-	case c.Family == datum.Instant:
-		return time.Unix(0, count).UTC().AppendFormat(dst, "2006-01-02T15:04:05.000000000Z")
-	case c.Family == datum.Local:
-		return time.Unix(0, count).UTC().AppendFormat(dst, "2006-01-02T15:04:05.000000000")
-	}
-	d := time.Duration(count) * c.Unit // which may be 24:00:00
-	return fmt.Appendf(dst, "%02d:%02d:%02d.%06d", int(d.Hours()), int(d.Minutes())%60, int(d.Seconds())%60, d.Microseconds()%1e6)
+	return c.AppendText(dst, count), err
 }

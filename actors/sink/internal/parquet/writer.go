@@ -6,7 +6,10 @@ import (
 	"io"
 )
 
-const magic = "PAR1"
+const (
+	magic     = "PAR1"
+	createdBy = "sluice version 1" // Java's reader distrusts statistics without this form
+)
 
 // A page ends after the row with which it reaches one of these.
 const (
@@ -83,16 +86,19 @@ func (w *Writer) finishRowGroup() {
 	if w.rows == 0 {
 		return
 	}
+	w.addRowGroup(len(w.shredder.columns), func(i int) chunk { return w.writeChunk(&w.shredder.columns[i]) })
+}
+
+// addRowGroup ends the open row group. write writes the pages of each column in turn.
+func (w *Writer) addRowGroup(columns int, write func(column int) chunk) {
 	g, start := &w.groups, w.offset
 	g.structItem(func() {
 		var rawSize int64
-		g.list(1, thriftStruct, len(w.shredder.columns))
-		for i := range w.shredder.columns {
-			c := &w.shredder.columns[i]
-			g.structItem(func() { w.writeChunk(c) })
+		g.list(1, thriftStruct, columns)
+		for i := range columns {
+			c := write(i)
+			g.structItem(func() { c.encode(g) })
 			rawSize += c.rawSize
-			c.summary.addChunk(c)
-			*c = newColumn(c.leaf, c.summary)
 		}
 		g.i64(2, rawSize)
 		g.i64(3, w.rows)
@@ -103,46 +109,33 @@ func (w *Writer) finishRowGroup() {
 	w.starts = append(w.starts, start)
 }
 
-// writeChunk writes the pages of c, and adds the fields of its ColumnChunk to groups.
-func (w *Writer) writeChunk(c *column) {
+// writeChunk writes the pages of c, and empties it.
+func (w *Writer) writeChunk(c *column) chunk {
 	w.encoder.finishPage(c)
-	start, encodings := w.offset, []int64{encodingPlain, encodingRLE}
+	written := chunk{leaf: c.leaf, codec: w.encoder.codec, start: w.offset, entries: c.total, nulls: c.statistics.nulls}
 	if page := w.encoder.dictionaryPage(c); page != nil {
 		w.write(page)
-		encodings = append(encodings, encodingDictionary)
 	}
-	data := w.offset
+	written.data, written.size, written.rawSize = w.offset, c.size, c.rawSize
 	for _, page := range c.pages {
 		w.write(page)
 	}
-	g := &w.groups
-	g.i64(2, 0) // file_offset is required and deprecated
-	g.nested(3, func() {
-		g.i32(1, c.typ)
-		g.list(2, thriftI32, len(encodings))
-		for _, encoding := range encodings {
-			g.intItem(encoding)
-		}
-		g.list(3, thriftBinary, len(c.leaf.path))
-		for _, name := range c.leaf.path {
-			g.stringItem(name)
-		}
-		g.i32(4, int(w.encoder.codec))
-		g.i64(5, c.total)
-		g.i64(6, c.rawSize)
-		g.i64(7, c.size)
-		if g.i64(9, data); data != start {
-			g.i64(11, start)
-		}
-		g.nested(12, func() { c.statistics.encode(c, g) })
-	})
+	written.min, written.max = c.statistics.bounds(c)
+	c.summary.addChunk(c)
+	*c = newColumn(c.leaf, c.summary)
+	return written
 }
 
 // Close writes the last row group and the footer.
 func (w *Writer) Close() error {
 	w.finishRowGroup()
+	return w.writeFooter(w.schema, "")
+}
+
+// writeFooter leaves out an empty mark.
+func (w *Writer) writeFooter(schema *Schema, mark string) error {
 	var elements, footer compact
-	count := w.schema.root.elements(&elements)
+	count := schema.root.elements(&elements)
 	footer.structItem(func() {
 		footer.i32(1, 1) // version
 		footer.list(2, thriftStruct, count)
@@ -150,9 +143,16 @@ func (w *Writer) Close() error {
 		footer.i64(3, w.totalRows)
 		footer.list(4, thriftStruct, len(w.starts))
 		footer.buf = append(footer.buf, w.groups.buf...)
-		footer.string(6, "sluice version 1") // Java's reader distrusts statistics without this form
-		footer.list(7, thriftStruct, len(w.schema.leaves))
-		for range w.schema.leaves {
+		if mark != "" {
+			footer.list(5, thriftStruct, 1)
+			footer.structItem(func() {
+				footer.string(1, markKey)
+				footer.string(2, mark)
+			})
+		}
+		footer.string(6, createdBy)
+		footer.list(7, thriftStruct, len(schema.leaves))
+		for range schema.leaves {
 			footer.structItem(func() { footer.nested(1, nil) }) // ordered by type
 		}
 	})

@@ -26,11 +26,14 @@ func (w *Widening) Error() string {
 	return "the table needs wider columns: " + strings.Join(columns, ", ")
 }
 
-// AsText answers a widen.InexactError. Set.Accept must follow.
-func (w *Widening) AsText(path []string) {
+// AsText makes a column one of text. Set.Accept must follow.
+func (w *Widening) AsText(path []string) { w.Widen(&widen.InexactError{Path: path, To: widen.Text}) }
+
+// Widen answers the error of a rewrite. Set.Accept must follow.
+func (w *Widening) Widen(inexact *widen.InexactError) {
 	for i := range w.Changes {
-		if slices.Equal(w.Changes[i].Path, path) {
-			w.Changes[i].To, w.Promotion = widen.Text, false
+		if slices.Equal(w.Changes[i].Path, inexact.Path) {
+			w.Changes[i].To, w.Promotion = inexact.To, false
 		}
 	}
 }

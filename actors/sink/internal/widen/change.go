@@ -18,6 +18,8 @@ type Change struct {
 	// into lists and maps. Values that lie there move into the column.
 	Field []string `json:"field"`
 	To    Type     `json:"to"`
+	// Repeated says that the column is a list or map, whose items get the type To.
+	Repeated bool `json:"repeated,omitempty"`
 	// Seconds are the columns beside it, such as NAME_2, in which releases up to 65756b96 have put
 	// values of the field. They fill the column where it is null.
 	Seconds []string `json:"seconds,omitempty"`
@@ -36,9 +38,10 @@ type Type struct {
 // Text holds every scalar.
 var Text = Type{Kind: datum.String}
 
-// InexactError says that Change.To cannot hold a stored value, such as a 64-bit id in a double. Text can.
+// InexactError says that Change.To cannot hold a stored value, such as a 64-bit id in a double.
 type InexactError struct {
 	Path []string // of the Change
+	To   Type     // is wider, and holds that value; another may need a wider one again, up to Text
 }
 
 func (e *InexactError) Error() string {

@@ -1,0 +1,31 @@
+package widen
+
+import (
+	"context"
+	"errors"
+	"fmt"
+)
+
+// Merger is a sink whose tables may have second columns, such as NAME_2.
+type Merger interface {
+	// Merge moves the values of a column's field from its second columns and from _unknown into the
+	// column, and drops the second columns. It returns when readers see that.
+	//
+	// It is called between two deliveries, once all that was delivered is committed. Deliveries
+	// follow an error too. progress counts the bytes of files, and any goroutine may call it.
+	Merge(ctx context.Context, column string, progress func(done, total int64)) (Merged, error)
+}
+
+// Merged is what a merge has done. It is zero if there was nothing to do.
+type Merged struct {
+	Files  int64 // rewritten
+	Values int64 // moved into the column
+}
+
+// ErrNoTable is the answer of a sink whose records do not decide on its columns.
+var ErrNoTable = errors.New("it keeps no table whose columns follow the records: name an iceberg sink, or an hdfs sink with the parquet serializer and no schema")
+
+// MergeCommand returns the command that calls Merger.Merge.
+func MergeCommand(agent, sink, column string) string {
+	return fmt.Sprintf("sluice table merge %s %s %s", agent, sink, column)
+}
