@@ -58,6 +58,7 @@ var exemptions = map[string][]string{
 	},
 	"how long a past loss is shown, which changes nothing else": {
 		"actors/broker lossWarningLasts",
+		"actors/sink/internal/table misfitReportTime",
 		"actors/source rejectionReportTime",
 		"actors/source/internal/journald gapReportTime",
 		"actors/source/internal/taildir lossReportTime",

@@ -3,7 +3,6 @@ package datum
 import (
 	"encoding/binary"
 	"math"
-	"math/big"
 	"strconv"
 	"time"
 	"unicode/utf8"
@@ -15,6 +14,7 @@ type Fit uint8
 // The fits.
 const (
 	Exact Fit = iota
+	// Rounded is the nearest value, such as a time without its last digits.
 	Rounded
 	NoFit
 )
@@ -38,25 +38,44 @@ func Copies(from, to *Type) bool {
 func ConversionOf(from, to *Type) Conversion {
 	numeric := from.isNumber() || from.Kind == Boolean || from.Numbers != nil
 	switch {
+	case to.Was != nil:
+		return convertAsStored
 	case Copies(from, to):
 		return func(dst []byte, v Value, _ *Type) ([]byte, Fit) { return append(dst, v.Data...), Exact }
 	case to.Lenient && from.Clock.isTimestamp() && to.Clock.isTimestamp() && from.Kind != String:
 		return convertTime
 	case to.Lenient && goesByText(from, to):
 		return ConvertByText
-	case from.Clock != nil && to.Clock != nil && from.Clock.Family != to.Clock.Family:
+	case from.Clock != nil && to.Clock != nil && !to.Clock.includes(from.Clock):
 	case from.Clock != nil && to.Clock != nil && from.isInteger() && to.Kind == Long && from.Clock.Unit == time.Millisecond && to.Clock.Unit == time.Microsecond:
 		return millisToMicros
 	case to.Clock != nil && (from.Clock != nil || from.Kind == String):
 		return convertTime
-	case from.isText() && to.isText():
+	case from.isText() && to.isText() && (to.Kind != String || to.Form == Text || to.Lenient):
 		return convertText
-	case numeric && (to.isNumber() || to.Kind == Boolean || to.Numbers != nil):
+	case to.Numbers != nil && (from.isInteger() || from.Kind == Boolean), numeric && (to.isNumber() || to.Kind == Boolean):
 		return convertNumber
 	case to.Lenient:
 		return ConvertByText
+	case to.Kind == String:
+		return ConvertToText
 	}
 	return nil
+}
+
+// includes reports whether c's family has the times of another. A date is its midnight, in UTC for an instant.
+func (c *Clock) includes(other *Clock) bool {
+	return c.Family == other.Family || other.Family == Date && c.isTimestamp()
+}
+
+// convertAsStored gives a value the text that it would have if it had been stored as to.Was.
+func convertAsStored(dst []byte, v Value, to *Type) ([]byte, Fit) {
+	if convert := ConversionOf(v.Type, to.Was); convert != nil {
+		if stored, fit := convert(nil, v, to.Was); fit == Exact {
+			v = Value{Type: to.Was, Data: stored}
+		}
+	}
+	return ConvertToText(dst, v, to)
 }
 
 func convertTime(dst []byte, v Value, to *Type) ([]byte, Fit) {
@@ -68,6 +87,9 @@ func convertTime(dst []byte, v Value, to *Type) ([]byte, Fit) {
 		return dst, NoFit
 	}
 	count, fit := to.Clock.count(m)
+	if fit == Rounded && to.Form == Unrounded {
+		return dst, NoFit
+	}
 	return binary.AppendVarint(dst, count), max(fit, exactIf(to.holds(count)))
 }
 
@@ -86,8 +108,11 @@ func convertText(dst []byte, v Value, to *Type) ([]byte, Fit) {
 		return AppendBytes(dst, v.Type.symbol(v.long())), exactIf(to.Kind != Fixed)
 	case to.Kind == Fixed:
 		return append(dst, v.bytes()...), exactIf(len(v.bytes()) == to.Size)
+	case to.Kind == Bytes, utf8.Valid(v.bytes()):
+		return AppendBytes(dst, v.bytes()), Exact
 	}
-	return AppendBytes(dst, v.bytes()), exactIf(to.Kind == Bytes || utf8.Valid(v.bytes()))
+	dst, _ = ConvertToText(dst, v, to)
+	return dst, Rounded // base64 could pass for the text itself
 }
 
 func exactIf(ok bool) Fit {
@@ -112,12 +137,10 @@ func convertNumber(dst []byte, v Value, to *Type) ([]byte, Fit) {
 		f := v.float()
 		return appendFloat(dst, to, f), exactIf(to.Kind == Double || math.IsNaN(f) || float64(float32(f)) == f)
 	case from.isFloat():
-		n := new(big.Rat).SetFloat64(v.float())
-		if n == nil {
+		if f := v.float(); math.IsNaN(f) || math.IsInf(f, 0) {
 			return dst, NoFit
 		}
-		digits, _ := n.FloatPrec() // all of them: the shortest text is another number
-		text = []byte(n.FloatString(digits))
+		text = strconv.AppendFloat(nil, v.float(), 'e', -1, from.bits())
 	case from.IsDecimal(), from.Form == VariableDecimal:
 		n, ok := v.decimal()
 		if !ok {
@@ -132,15 +155,12 @@ func convertNumber(dst []byte, v Value, to *Type) ([]byte, Fit) {
 
 func convertDigits(dst, text []byte, to *Type) ([]byte, Fit) {
 	if to.IsDecimal() {
-		return roundDecimal(dst, text, to)
+		out, err := appendDecimal(dst, to, text)
+		return out, exactIf(err == nil)
 	}
 	if to.isFloat() {
 		f, err := strconv.ParseFloat(string(text), to.bits())
-		if err != nil {
-			return dst, NoFit
-		}
-		n, _ := new(big.Rat).SetString(string(text)) // it is a number
-		return appendFloat(dst, to, f), roundedIf(n.Cmp(new(big.Rat).SetFloat64(f)) != 0)
+		return appendFloat(dst, to, f), exactIf(err == nil && printsAs(f, to.bits(), text) && !overstrains(f, text))
 	}
 	n, ok := parseInteger(text)
 	switch to.Kind {
@@ -150,16 +170,4 @@ func convertDigits(dst, text []byte, to *Type) ([]byte, Fit) {
 		return AppendBytes(dst, to.symbol(n)), exactIf(ok)
 	}
 	return binary.AppendVarint(dst, n), exactIf(ok && to.holds(n) && (to.Clock == nil || to.Clock.inRange(n)))
-}
-
-func roundDecimal(dst, text []byte, to *Type) ([]byte, Fit) {
-	if out, err := appendDecimal(dst, to, text); err == nil {
-		return out, Exact
-	}
-	if n, ok := new(big.Rat).SetString(string(text)); ok {
-		if out, err := appendDecimal(dst, to, []byte(n.FloatString(to.Scale))); err == nil {
-			return out, Rounded
-		}
-	}
-	return dst, NoFit
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"math/big"
 	"strconv"
 	"strings"
@@ -121,6 +122,29 @@ func keepsDigits(f float64, number []byte) bool {
 	}
 	digits := significant(room[:0], number)
 	return bytes.Equal(digits, significant(again[:0], strconv.AppendFloat(printed[:0], f, 'e', len(digits)-1, 64)))
+}
+
+// printsAs reports whether the shortest text of a float has the digits of the number that it is parsed from.
+func printsAs(f float64, bits int, number []byte) bool {
+	var room, printed, again [32]byte
+	return bytes.Equal(significant(room[:0], number), significant(again[:0], strconv.AppendFloat(printed[:0], f, 'e', -1, bits)))
+}
+
+// maxSafeInteger is where a double begins to skip whole numbers.
+const maxSafeInteger = 1 << 53
+
+// overstrains reports whether number is too small for f, which is parsed from it, or is a whole
+// number beyond maxSafeInteger. Rounding such an id would make it another one.
+func overstrains(f float64, number []byte) bool {
+	if f == 0 {
+		var room [32]byte
+		return len(significant(room[:0], number)) > 0
+	}
+	if math.Abs(f) < maxSafeInteger || isFraction(number) {
+		return false
+	}
+	n, ok := parseInteger(number)
+	return !ok || n > maxSafeInteger || n < -maxSafeInteger
 }
 
 func significant(dst, number []byte) []byte {

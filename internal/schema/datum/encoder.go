@@ -17,7 +17,7 @@ const (
 	UnknownMember Loss = 1 << iota // a record has no field for it
 	FinerTime                      // a time has more digits than its unit
 	RoundedNumber                  // a number has more digits than its type
-	Mismatch                       // a value has another type; unless kept, it is always refused
+	Mismatch                       // a value has another type; if kept it goes to Misfits, and else it is refused
 )
 
 // Encoder makes datums of JSON. It is not safe for concurrent use. Avro libraries take only
@@ -28,7 +28,7 @@ type Encoder struct {
 	// CheckUnits refuses a time whose number was most likely meant in another unit.
 	CheckUnits bool
 	// Loose is for JSON without a schema, whose types are all nullable. A number or boolean and the string
-	// that spells it stand for each other, a number is no time, and a null is no unknown member.
+	// that it prints as stand for each other, a number is no time, and a null is no unknown member.
 	Loose bool
 	// SkipNulls says, as Loose does, that a null is no unknown member.
 	SkipNulls bool
@@ -36,7 +36,9 @@ type Encoder struct {
 	// Of the last value:
 	Unmapped   Unmapped
 	Unknown    int  // the number of unknown members
-	Mismatched bool // a Mismatch was kept
+	Mismatched bool // a Mismatch was kept, or went into a String as its text
+	// Misfits are the first maxMisfits values for which the datum has null. Each has the type that it does not fit.
+	Misfits []Value
 
 	members   [][]byte // a stack: for each open record, the JSON of each of its fields
 	limit     int      // the length of dst at which the datum is too large
@@ -48,13 +50,15 @@ type Encoder struct {
 // maxSteps also counts the branches of unions, of which nested ones take exponential time.
 const maxSteps = 2 * MaxValues
 
+const maxMisfits = 1000
+
 // bytesPerStep is what scanning a branch again costs.
 const bytesPerStep = 256
 
 // Append appends the datum of v, which is JSON. After an error dst is unchanged.
 func (e *Encoder) Append(dst []byte, v Value) ([]byte, error) {
 	e.limit, e.steps, e.exceeded = len(dst)+MaxBytes, 0, nil
-	e.Unmapped, e.Unknown, e.Mismatched = Unmapped{}, 0, false
+	e.Unmapped, e.Unknown, e.Mismatched, e.Misfits = Unmapped{}, 0, false, nil
 	out, err := e.value(dst, v.Type, v.Data, 0)
 	if err != nil {
 		return dst, err
@@ -142,20 +146,36 @@ func (e *Encoder) union(dst []byte, t *Type, value []byte, depth int) ([]byte, e
 			return out, nil
 		}
 	}
-	if nullAt < 0 || e.Keep&Mismatch == 0 || e.exceeded != nil || errors.Is(failure, errNoField) {
+	if nullAt < 0 || e.Keep&Mismatch == 0 || e.exceeded != nil || errors.Is(failure, errNoField) || errors.Is(failure, errRepeated) {
 		return dst, failure
 	}
+	return e.mismatched(dst, t.Branches[1], value), nil
+}
+
+// mismatched appends the datum of Nullable(t) for a value that is none of t.
+func (e *Encoder) mismatched(dst []byte, t *Type, value []byte) []byte {
 	e.Mismatched = true
-	if written := t.Branches[len(t.Branches)-1].Written; written != nil {
-		value, _ = Value{Type: written, Data: value, IsJSON: true}.Interpreted().AppendJSON(nil) // a scalar, or JSON
+	switch {
+	case t.Kind == Record && value[0] == '[' && isEmpty(value): // how PHP writes an empty object
+		e.Unmapped.Add(value)
+	case t.Kind == String && value[0] != '{' && value[0] != '[':
+		dst, _ = ConvertToText(append(dst, ValueBranch), Value{Type: Any, Data: value, IsJSON: true}, t)
+		return dst
+	case len(e.Misfits) < maxMisfits:
+		e.Misfits = append(e.Misfits, Value{Type: t, Data: value, IsJSON: true})
 	}
-	e.Unmapped.Add(value)
-	return binary.AppendVarint(dst, int64(nullAt)), nil
+	return append(dst, NullBranch)
+}
+
+func isEmpty(container []byte) bool {
+	c := jsonscan.Open(container)
+	return c.Next() == nil
 }
 
 var (
 	errNoBranch = errors.New("no branch of the union fits")
 	errNoField  = errors.New("the schema has no field")
+	errRepeated = errors.New("it is repeated, and one row cannot hold both objects or lists: correct the record")
 )
 
 // unwrap returns the branch that the only member of value names, or -1. JSON that may be of any
@@ -220,7 +240,9 @@ func (e *Encoder) findMembers(members [][]byte, t *Type, object []byte) error {
 		}
 		switch {
 		case known && e.Loose:
-			e.placeLoosely(members, t, i, value)
+			if err := e.placeLoosely(&members[i], t.Fields[i].Name, value); err != nil {
+				return err
+			}
 		case known:
 			members[i] = value
 		case e.inDefault, (e.Loose || e.SkipNulls) && value[0] == 'n':

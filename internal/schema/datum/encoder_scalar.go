@@ -37,7 +37,11 @@ func (e *Encoder) converted(dst []byte, t *Type, value []byte, depth int) ([]byt
 	}
 	end := len(dst)
 	written := Value{Type: t.Written, Data: dst[start:]}
-	dst, fit := ConversionOf(t.Written, t)(dst, written, t)
+	convert := ConversionOf(t.Written, t)
+	if convert == nil {
+		return dst, mismatch(t, value)
+	}
+	dst, fit := convert(dst, written, t)
 	switch fit {
 	case NoFit:
 		return dst, mismatch(t, value)
@@ -72,7 +76,7 @@ func (e *Encoder) number(dst []byte, t *Type, number []byte) (_ []byte, err erro
 			return binary.AppendVarint(dst, n), err
 		}
 	case t.isFloat():
-		if f, err := strconv.ParseFloat(string(number), t.bits()); err == nil {
+		if f, err := strconv.ParseFloat(string(number), t.bits()); err == nil && (e.Keep&Mismatch == 0 || !overstrains(f, number)) {
 			if (e.Keep|e.Refuse)&RoundedNumber != 0 && !keepsDigits(f, number) {
 				err = e.lose(RoundedNumber, number)
 			}

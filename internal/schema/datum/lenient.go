@@ -24,7 +24,7 @@ func goesByText(from, to *Type) bool {
 	return from.isFloat() && to.Kind != Double
 }
 
-// ConvertByText is a Conversion between any two types, by way of JSON. It is Rounded if any part is lost.
+// ConvertByText is a Conversion between any two types, by way of JSON. It is Rounded if digits or members are lost.
 func ConvertByText(dst []byte, v Value, to *Type) ([]byte, Fit) {
 	text, err := v.AppendJSON(nil)
 	if err != nil {
@@ -35,7 +35,7 @@ func ConvertByText(dst []byte, v Value, to *Type) ([]byte, Fit) {
 		to.Written = nil
 	}
 	e := Encoder{Keep: UnknownMember | FinerTime | RoundedNumber | Mismatch, SkipNulls: true}
-	if dst, err = e.Append(dst, Value{Type: to, Data: text, IsJSON: true}); err != nil {
+	if dst, err = e.Append(dst, Value{Type: to, Data: text, IsJSON: true}); err != nil || len(e.Misfits) > 0 {
 		return dst, NoFit
 	}
 	return dst, roundedIf(e.Unmapped.Len() > 0)
@@ -53,8 +53,8 @@ func (e *Encoder) lenientScalar(dst []byte, t *Type, value []byte) ([]byte, erro
 			family = Instant
 		}
 		return e.text(dst, &Type{Kind: Long, Clock: (&Clock{Family: family}).In(time.Microsecond)}, value)
-	case t.Kind == Float && isNumber(unquoteLiteral(value)):
-		return e.narrowFloat(dst, t, unquoteLiteral(value))
+	case t.Kind == Float && isNumber(UnquoteLiteral(value)):
+		return e.narrowFloat(dst, t, UnquoteLiteral(value))
 	}
 	return e.looseScalar(dst, t, value)
 }
@@ -73,7 +73,10 @@ func (e *Encoder) narrowFloat(dst []byte, t *Type, number []byte) ([]byte, error
 	if err != nil {
 		return dst, mismatch(t, number)
 	}
-	if !bytes.Equal(significant(nil, number), significant(nil, strconv.AppendFloat(nil, f, 'e', -1, t.bits()))) {
+	if !printsAs(f, t.bits(), number) {
+		if !isFraction(number) { // a rounded id is another one
+			return dst, mismatch(t, number)
+		}
 		err = e.lose(RoundedNumber, number)
 	}
 	return appendFloat(dst, t, f), err

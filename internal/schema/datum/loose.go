@@ -11,8 +11,8 @@ import (
 
 // The rules for JSON that no schema describes: see Encoder.Loose.
 
-// ScalarOf returns the type that a JSON string, number or boolean suggests. An integer beyond
-// 64 bits suggests JSON, since a double would round it.
+// ScalarOf returns the type that a JSON string, number or boolean suggests. It may not hold the
+// value, as a Long does not hold an integer beyond 64 bits.
 func ScalarOf(value []byte) *Type {
 	switch {
 	case value[0] == '"' && IsInstant(string(value[1:len(value)-1])):
@@ -21,13 +21,18 @@ func ScalarOf(value []byte) *Type {
 		return &Type{Kind: String}
 	case !isNumber(value):
 		return &Type{Kind: Boolean}
-	case bytes.ContainsAny(value, ".eE"):
+	case isFraction(value):
 		return &Type{Kind: Double}
 	}
-	if _, ok := parseInteger(value); ok {
-		return &Type{Kind: Long}
-	}
-	return Any
+	return &Type{Kind: Long}
+}
+
+// HoldsLoosely reports whether a loose Encoder takes a JSON value for the scalar t.
+func HoldsLoosely(t *Type, value []byte) bool {
+	var room [64]byte
+	e := Encoder{Loose: true, Keep: FinerTime | RoundedNumber | Mismatch}
+	_, err := e.Append(room[:0], Value{Type: t, Data: value, IsJSON: true})
+	return err == nil && len(e.Misfits) == 0
 }
 
 // IsInstant reports whether text is a date and time in ISO 8601, with an offset.
@@ -36,17 +41,8 @@ func IsInstant(text string) bool {
 	return ok && t.Location() != noZone && len(text) > len(time.DateOnly)
 }
 
-// IsFraction reports whether value is a number, perhaps in quotes, that only a double can stand for.
-func IsFraction(value []byte) bool {
-	if value = unquoteLiteral(value); !isNumber(value) || !bytes.ContainsAny(value, ".eE") {
-		return false
-	}
-	_, whole := parseInteger(value)
-	return !whole
-}
-
-// unquoteLiteral returns the number or boolean that a string spells exactly, and else value. "007" is no number.
-func unquoteLiteral(value []byte) []byte {
+// UnquoteLiteral returns the number or boolean that a string spells exactly, and else value. "007" is no number.
+func UnquoteLiteral(value []byte) []byte {
 	if value[0] != '"' || len(value) == 2 {
 		return value
 	}
@@ -66,10 +62,39 @@ func (e *Encoder) looseScalar(dst []byte, t *Type, value []byte) ([]byte, error)
 		e.Unmapped.Add(value)
 	case t.Clock != nil && !isText: // its unit is unknown
 		return dst, mismatch(t, value)
-	case t.Kind != String && t.Clock == nil:
-		value = unquoteLiteral(value)
+	case t.Kind == String, t.Clock != nil:
+	case t.Lenient, t.IsDecimal():
+		value = UnquoteLiteral(value)
+	case isText && (t.isNumber() || t.Kind == Boolean):
+		return e.spelled(dst, t, value)
+	case t.isInteger() && isFraction(value):
+		return dst, mismatch(t, value)
 	}
 	return e.scalar(dst, t, value)
+}
+
+// isFraction reports whether a number is written as one, as 10.0 and 1e3 are.
+func isFraction(number []byte) bool {
+	for _, c := range number {
+		if c == '.' || c|0x20 == 'e' {
+			return true
+		}
+	}
+	return false
+}
+
+// spelled takes a string for the number or boolean that prints as it. "1.10" may be a version, and "1e5" a code.
+func (e *Encoder) spelled(dst []byte, t *Type, value []byte) ([]byte, error) {
+	literal := UnquoteLiteral(value)
+	if literal[0] == '"' || string(literal) == "-0" {
+		return dst, mismatch(t, value)
+	}
+	out, err := e.scalar(dst, t, literal)
+	var room [32]byte
+	if err != nil || !bytes.Equal(AppendText(room[:0], Value{Type: t, Data: out[len(dst):]}), literal) {
+		return dst, mismatch(t, value)
+	}
+	return out, nil
 }
 
 func hasLoneSurrogate(text []byte) bool {
@@ -83,16 +108,21 @@ func hasLoneSurrogate(text []byte) bool {
 	return false
 }
 
-// placeLoosely puts the value of field i into members. It keeps the value of a repeated member that it replaces.
-func (e *Encoder) placeLoosely(members [][]byte, t *Type, i int, value []byte) {
-	if twin := t.Fields[i].Twin - 1; twin >= 0 && IsFraction(value) == (twin > i) {
-		i = twin
+// placeLoosely sets the value of a member. Of a repeated one the last that is not null counts,
+// and the others are unmapped. Those must be scalars, or their own members would read as null.
+func (e *Encoder) placeLoosely(member *[]byte, name string, value []byte) error {
+	switch earlier := *member; {
+	case earlier == nil, earlier[0] == 'n', bytes.Equal(earlier, value):
+	case value[0] == 'n':
+		return nil
+	case earlier[0] == '{', earlier[0] == '[':
+		return InField(name, errRepeated)
+	default:
+		e.Unmapped.Add(earlier)
+		e.Unmapped.InField(e.Unmapped.Len()-1, name)
 	}
-	if members[i] != nil && !bytes.Equal(members[i], value) {
-		e.Unmapped.Add(members[i])
-		e.Unmapped.InField(e.Unmapped.Len()-1, t.Fields[i].Name)
-	}
-	members[i] = value
+	*member = value
+	return nil
 }
 
 // appendAbsent appends null for a field, but a record of nulls for a record. DuckDB 2.0.1 fails

@@ -60,10 +60,11 @@ const (
 	Plain           Form = iota
 	Inline               // a Record that stands for its first field that is not null, as Protobuf's Struct does
 	VariableDecimal      // a Record with the fields scale and value
-	Text                 // Bytes that are printed as a string if they are UTF-8, and else with a tag
+	Text                 // Bytes that are printed as a string if they are UTF-8, and else with a tag; a String that takes such Bytes
 	Base64               // a decimal whose JSON may be its bytes, as Kafka Connect writes it
 	Finite               // a Float or Double whose JSON is a number, and never a string such as "NaN"
 	Repeated             // an Array or Map that is a repeated field of Protobuf
+	Unrounded            // a time into which no finer one is converted
 )
 
 // Type is a node of a graph that may have cycles. It does not change once it is in use.
@@ -97,6 +98,8 @@ type Type struct {
 
 	// Written, if set, is the scalar type of the JSON that an Encoder converts to this one.
 	Written *Type
+	// Was, if set, is the type that a String has been widened from. A Conversion goes by way of it.
+	Was *Type
 	// Lenient marks the type of a column that somebody else has chosen. It takes whatever spells
 	// one of its values, and a timestamp without a zone is in UTC. See lenient.go.
 	Lenient bool
@@ -112,9 +115,6 @@ type Field struct {
 	Default []byte // JSON as in an Avro schema; nil without one
 	Number  int    // in Protobuf; else 0
 	ID      int    // Iceberg's field id; 0 without one
-	// Twin is 1 + the index of the other field of this name, or 0. A loose Encoder gives
-	// fractions to the later of the two, and all else to the earlier.
-	Twin int
 	// OmitEmpty leaves a null or an empty list out of JSON.
 	OmitEmpty bool
 }

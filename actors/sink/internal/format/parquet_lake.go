@@ -72,9 +72,6 @@ func (p *Parquet) OpenLake(env api.Env, pattern string) (err error) {
 	if p.input == plainInput {
 		t.plain = newPlainJSON(pattern, t.unwrap)
 		o.Lake, o.Plain, o.ByTopic = o.Lake+"+json", true, true
-		o.OnFractions = func(member string) {
-			p.log.Warn("a member that was a whole number has a fraction; its fractions go into a second column, NAME_2, so query both", "member", member)
-		}
 	}
 	o.RejectUnknown, o.IgnoreUnknown = p.unknown == "reject", p.unknown == "ignore"
 	if p.lake != "auto" {

@@ -92,8 +92,8 @@ func (t *tables) load(r *parquetRow, dst []byte, s *record.Slab, i int) error {
 	}
 	t.slab, t.index, b.Versions = s, i, t.versions
 	r.Row, err = t.Row(dst, b.Record)
-	if err == nil && r.Mismatched && b.schema != nil { // only a valid value is worth keeping
-		err = schema.Validate(context.Background(), b.schema, b.payload)
+	if r.Mismatched && b.schema != nil { // only a valid value is worth a wider column
+		err = cmp.Or(schema.Validate(context.Background(), b.schema, b.payload), err)
 	}
 	r.written, r.event, r.change = b.Value, b.event, b.change
 	if r.unknown = r.Unmapped.Len() + r.Ignored; err == nil && r.Unmapped.Len() > 0 && !r.Columns.Unmapped {

@@ -6,22 +6,21 @@ import (
 	"strconv"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
+	"github.com/sluicehq/sluice/actors/sink/internal/widen"
 	"github.com/sluicehq/sluice/internal/schema/columnname"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 
-// column is a node of a table's schema, as it is stored. Once it has a name and an id, it keeps
-// them and its place; it may only become nullable, gain fields, or become a wider number.
+// column is a node of a table's schema, as it is stored. Once it has a name and an id, it keeps its
+// name, its place and its shape: scalar, object or list. It may only become nullable, gain fields, or widen.
 type column struct {
 	Name string `json:"name,omitempty"`
-	// Field is the stable name of the field that fills it. A field has several columns if its
-	// types have no values in common.
+	// Field is the stable name of the field that fills it. Only releases up to 65756b96 gave a field
+	// further columns: see seconds.go.
 	Field    string `json:"field,omitempty"`
 	ID       int    `json:"id,omitempty"`
 	KeyID    int    `json:"keyId,omitempty"` // of a map
 	Nullable bool   `json:"nullable,omitempty"`
-	// Mixed says that its field has had other types beside this one, whose values are unmapped.
-	Mixed bool `json:"mixed,omitempty"`
 
 	Kind      datum.Kind `json:"type"` // no Null, Enum, Union or Reference
 	Clock     string     `json:"time,omitempty"`
@@ -30,8 +29,10 @@ type column struct {
 	Size      int        `json:"size,omitempty"`
 	// Counts is the first logical type of time that has gone into a plain integer. Others are converted to it.
 	Counts string `json:"counts,omitempty"`
-	// Millis says that a column of an Iceberg table was made for milliseconds, which a plain integer then counts too.
+	// Millis says that a column of microseconds was made for milliseconds, which a plain integer then counts too.
 	Millis bool `json:"millis,omitempty"`
+	// Was is the type that a column of text has been widened from.
+	Was *widen.Type `json:"was,omitempty"`
 	// Source is the stable name of the record or enum that the column was made for.
 	Source string `json:"source,omitempty"`
 
@@ -74,6 +75,29 @@ func (c *column) walk(path []string, visit func(c *column, path []string)) {
 	case datum.Map:
 		below(c.Items, "key_value", "value")
 	}
+}
+
+// pathTo returns the fields from c down to target, or to the field whose items it is. It is nil if c lacks target.
+func (c *column) pathTo(target *column) []*column {
+	for _, f := range c.Fields {
+		for below := f; below != nil; below = below.Items {
+			if below == target {
+				return []*column{f}
+			}
+			if path := below.pathTo(target); path != nil {
+				return append([]*column{f}, path...)
+			}
+		}
+	}
+	return nil
+}
+
+// innermost returns c, or the items of its lists and maps.
+func (c *column) innermost() *column {
+	for c.Items != nil {
+		c = c.Items
+	}
+	return c
 }
 
 // leaves counts Parquet's columns at and below c.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicehq/sluice/actors/sink/internal/widen"
 	"github.com/sluicehq/sluice/internal/schema/columnname"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 )
@@ -12,7 +13,8 @@ import (
 // maxLeaves bounds the columns of Parquet in a table. Further fields are unmapped.
 const maxLeaves = 2000
 
-// evolver changes a table so that it holds the values of one more schema. Doing so again changes nothing.
+// evolver changes a table so that it holds the values of one more schema, as far as no file has to
+// be rewritten for that. Doing so again changes nothing.
 type evolver struct {
 	matcher
 	// inherited makes JSON of the types for which the releases without tables did.
@@ -20,6 +22,7 @@ type evolver struct {
 
 	members, leaves int           // of the table; see datum.GetsColumns
 	open            []*datum.Type // the types around the current one
+	rewrites        []need        // what it has left undone
 }
 
 // enter puts t around what follows, until the result is called.
@@ -94,9 +97,6 @@ func (e *evolver) addField(record *column, f datum.Field, nullable bool) *column
 		return nil
 	}
 	c.Field, c.wantedName, c.wantedID, c.Nullable = f.Name, f.Name, f.ID, c.Nullable || nullable
-	if len(f.Aliases) > 0 && slices.ContainsFunc(record.Fields, func(other *column) bool { return other.Field == f.Name }) {
-		c.wantedName = f.Aliases[len(f.Aliases)-1] // its own: a number may have been used again
-	}
 	if f.OmitEmpty { // the extension [package.name]
 		c.wantedName = unqualified(strings.NewReplacer("[", "", "]", "").Replace(f.Name))
 	}
@@ -131,14 +131,13 @@ func (e *evolver) column(c *column, t *datum.Type) {
 	if c.Given && c.First == "" {
 		e.adopt(c, all)
 	}
-	types := e.taken(c, all)
-	c.Nullable = c.Nullable || nullable || len(types) < len(all) || e.options.ConnectTypes
+	c.Nullable = c.Nullable || nullable || e.options.ConnectTypes
 	if c.Kind == datum.JSON {
 		return
 	}
-	c.Mixed = c.Mixed || len(all) > 1 && len(types) < len(all) || len(all) == 1 && all[0].Kind == datum.JSON
-	// A union that only gains a branch promotes nothing.
-	promoted := !slices.ContainsFunc(types, func(t *datum.Type) bool { return e.holds(c, t) })
+	types := e.taken(c, all)
+	// A union that only gains a branch widens nothing, until a value of that branch comes.
+	widens := c.isScalar() && !slices.ContainsFunc(types, func(t *datum.Type) bool { return t.IsScalar() && e.wider(c, t) == c.typ() })
 	for _, t := range types {
 		switch t = e.shape(c, t); {
 		case t.Kind == datum.JSON:
@@ -147,13 +146,12 @@ func (e *evolver) column(c *column, t *datum.Type) {
 		case e.becomesSingle(c, t):
 			e.column(c, datum.Nullable(t.Items))
 		case c.isScalar():
-			if promoted && e.mayWiden(c, t, all) {
-				c.widen(e.options.scalarColumn(t), e.options.strict)
+			if widens && !e.options.frozen() && !e.converts(c, all) {
+				e.widen(c, e.wider(c, t))
 			}
-			if promoted = promoted && !e.holds(c, t); c.countsTime(t) {
+			if c.countsTime(t) && e.reads(c, t, all) {
 				c.Counts = cmp.Or(c.Counts, t.Clock.Name)
 			}
-			c.Nullable = c.Nullable || !e.holds(c, t)
 		case c.Kind == datum.Record:
 			e.record(c, t)
 		default:
@@ -164,7 +162,12 @@ func (e *evolver) column(c *column, t *datum.Type) {
 	}
 }
 
-// holds reports whether c is as wide as the column that the scalar t would get.
-func (e *evolver) holds(c *column, t *datum.Type) bool {
-	return c.isScalar() && t.IsScalar() && !c.countsMillis(t) && datum.Copies(e.options.scalarColumn(t).scalar(), e.scalar(c, t))
+func (e *evolver) widen(c *column, to widen.Type) {
+	switch {
+	case to == c.typ():
+	case e.options.widensInPlace(c, to):
+		c.become(to)
+	case !c.Given:
+		e.rewrites = append(e.rewrites, need{c, to})
+	}
 }

@@ -22,18 +22,18 @@ var nameMatches = []func(field, column string) bool{
 
 func (c *column) isVacant() bool { return c.Given && c.Field == "" }
 
-// bind gives the vacant columns of a record to those fields that have none, and reports whether it
-// has given any. names yields the stable name of each field with each of its names.
-func (c *column) bind(names iter.Seq2[string, string]) (bound bool) {
+// bind gives the vacant columns of a record to those fields that have none, and returns
+// them. names yields the stable name of each field with each of its names.
+func (c *column) bind(names iter.Seq2[string, string]) (bound []*column) {
 	vacant := slices.DeleteFunc(slices.Clone(c.Fields), func(f *column) bool { return !f.isVacant() })
 	if len(vacant) == 0 {
-		return false
+		return nil
 	}
 	for _, matches := range nameMatches {
 		for field, name := range names {
 			at := slices.IndexFunc(vacant, func(f *column) bool { return f.isVacant() && matches(name, f.Name) })
-			if at >= 0 && field != "" && !c.hasField(field) {
-				vacant[at].Field, bound = field, true
+			if at >= 0 && field != "" && c.columnFor(field) == nil {
+				vacant[at].Field, bound = field, append(bound, vacant[at])
 			}
 		}
 	}
@@ -96,8 +96,8 @@ func (e *evolver) adopt(c *column, types []*datum.Type) {
 
 // byText returns the step from t to a Given column of another shape, such as from a record to a map.
 func (b resolver) byText(c *column, t *datum.Type) step {
-	to := b.jsonType(c, datum.Any).Branches[1] // a Given column is nullable
-	return func(_ *rowState, dst, data []byte) ([]byte, datum.Fit) {
+	to := jsonResolver{b.matcher, map[*datum.Type]*column{}}.typeOf(c, datum.Any).Branches[1] // a Given column is nullable
+	return orMisfit(c, t, func(_ *rowState, dst, data []byte) ([]byte, datum.Fit) {
 		return datum.ConvertByText(dst, datum.Value{Type: t, Data: data}, to)
-	}
+	})
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 
-// Iceberg makes a Set keep one table, whose columns are those of an Iceberg schema. They change
-// only as Iceberg allows, and count time in microseconds.
+// Iceberg makes a Set keep one table, whose columns are those of an Iceberg schema. They count
+// time in microseconds, and get a new field id when they widen in a way that Iceberg does not promote.
 type Iceberg struct {
 	// Frozen adds and widens no column.
 	Frozen bool
@@ -48,6 +48,7 @@ func (s *Set) Restore(stored string, edit func(root *Column) error) (*Columns, e
 	t.Sorted = true
 	t.Members = min(t.Members, root.size()) // a dropped column makes room
 	s.DropCache()
+	s.seconds = nil
 	s.open[onlyTable] = t
 	err = s.commit(onlyTable, t)
 	return t.columns, err
@@ -119,46 +120,6 @@ func throughMillis(from, to *datum.Type) step {
 		}
 		return toMicros(dst, datum.Value{Type: millis, Data: count}, to)
 	}
-}
-
-// outgrows reports whether c could only hold the types taken into it after a change that Iceberg forbids.
-func (m matcher) outgrows(c *column, taken []*datum.Type) (outgrown bool) {
-	if m.options.Iceberg == nil || !c.isScalar() {
-		return false
-	}
-	for _, t := range taken {
-		switch {
-		case !t.IsScalar():
-		case c.canBecome(m.options.scalarColumn(t)):
-			return false
-		default:
-			outgrown = true
-		}
-	}
-	return outgrown
-}
-
-// canBecome reports whether Iceberg allows what a lake would make of c for the values of another column.
-func (c *column) canBecome(other *column) bool {
-	wider := *c
-	wider.widen(other, true)
-	switch {
-	case c.Precision > 0:
-		return other.Scale <= c.Scale
-	case c.Kind == datum.Fixed && other.Kind == datum.Fixed:
-		return c.Size == other.Size
-	case wider.Kind == c.Kind:
-		return true
-	}
-	return c.Kind == datum.Int && wider.Kind == datum.Long || c.Kind == datum.Float && wider.Kind == datum.Double
-}
-
-// mayWiden reports whether c may widen for t, which is one of the types of its field.
-func (m matcher) mayWiden(c *column, t *datum.Type, types []*datum.Type) bool {
-	if m.options.Iceberg == nil {
-		return true
-	}
-	return !m.options.frozen() && !m.converts(c, types) && c.canBecome(m.options.scalarColumn(t))
 }
 
 // Scalar returns the type of c's values, without those below it.

@@ -3,6 +3,7 @@ package table
 import (
 	"slices"
 
+	"github.com/sluicehq/sluice/actors/sink/internal/widen"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 
@@ -12,12 +13,6 @@ type matcher struct {
 	types   namedTypes
 	// protobuf reads booleans, enums and integers as each other, and so single and repeated fields.
 	protobuf bool
-	// avro reads a decimal as a string, so a union of the two can become either.
-	avro   bool
-	strict bool // see takesAny
-	// keepLongs gives a field that goes from long to floating point a new column. Spark cannot read
-	// a long as a double, and others round it.
-	keepLongs bool
 }
 
 // columnsOf returns the column in c of each field of t, or nil.
@@ -26,11 +21,12 @@ func (m matcher) columnsOf(c *column, t *datum.Type) []*column {
 	for _, f := range c.Fields {
 		byField[f.Field] = append(byField[f.Field], f)
 	}
+	// An earlier release may have given a field a second column for another shape.
 	take := func(i int, name string) {
-		for _, m.strict = range []bool{false, true} { // a column that holds values is the better one
-			if at := slices.IndexFunc(byField[name], func(c *column) bool { return m.takesAny(c, t.Fields[i].Type) }); at >= 0 {
-				found[i] = byField[name][at]
-			}
+		if at := slices.IndexFunc(byField[name], func(c *column) bool { return m.takesAny(c, t.Fields[i].Type) }); at >= 0 {
+			found[i] = byField[name][at]
+		} else if len(byField[name]) > 0 {
+			found[i] = byField[name][0]
 		}
 		delete(byField, name)
 	}
@@ -47,84 +43,32 @@ func (m matcher) columnsOf(c *column, t *datum.Type) []*column {
 	return found
 }
 
-// takesAny reports whether some value of t goes into c, or t is only null. Unless strict, c also
-// keeps a type whose values another version leaves unmapped: in a new column they would differ from those.
+// takesAny reports whether some value of t has the shape of c, or t is only null.
 func (m matcher) takesAny(c *column, t *datum.Type) bool {
 	types, _ := t.Alternatives()
-	if c.Given {
-		if m.converts(c, types) {
-			return true
-		}
-		c = new(*c)
-		c.Given = false // a field that changes its type does so as in any table
-	}
-	taken := m.taken(c, types)
-	if m.forbidsPromotion(c, taken) {
-		return false
-	}
-	if len(types) == 0 || len(taken) > 0 {
-		return true
-	}
-	bothBytes := isBytes(c.Kind) && slices.ContainsFunc(types, func(t *datum.Type) bool { return isBytes(t.Kind) })
-	return !m.strict && (c.Mixed || m.avro && bothBytes)
+	return len(types) == 0 || m.converts(c, types) || len(m.taken(c, types)) > 0
 }
 
-// taken returns those of a field's types whose values go into c.
+// taken returns those of a field's types that have the shape of c.
 func (m matcher) taken(c *column, types []*datum.Type) []*datum.Type {
-	several := m.compete(c, types)
-	return slices.DeleteFunc(slices.Clone(types), func(t *datum.Type) bool { return !m.takes(c, t, several) })
+	return slices.DeleteFunc(slices.Clone(types), func(t *datum.Type) bool { return !m.takes(c, t) })
 }
 
-// forbidsPromotion reports whether the types taken into c ask for a change that its table does not allow.
-// Between Protobuf's single and repeated fields, which are never unions, the items decide.
-func (m matcher) forbidsPromotion(c *column, taken []*datum.Type) bool {
-	switch {
-	case len(taken) != 1:
-	case m.becomesList(c, taken[0]):
-		c = c.Items
-	case m.becomesSingle(c, taken[0]):
-		taken, _ = taken[0].Items.Alternatives()
-	}
-	becomesFloat := hasKind(taken, datum.Float, datum.Double) && !hasKind(taken, datum.Int, datum.Long)
-	return m.outgrows(c, taken) || m.keepLongs && c.isLong() && becomesFloat
-}
-
-// hasKind reports whether one of the types, or of those that JSON may have, is of one of the kinds.
-func hasKind(types []*datum.Type, kinds ...datum.Kind) bool {
-	is := func(t *datum.Type) bool { return slices.Contains(kinds, t.Target().Kind) }
-	return slices.ContainsFunc(types, func(t *datum.Type) bool { return is(t) || slices.ContainsFunc(t.Branches, is) })
-}
-
-func isBytes(k datum.Kind) bool { return k == datum.String || k == datum.Bytes }
-
-// compete reports whether several branches of a union might go into c. Plain numbers share
-// a column of times if no branch is a time.
-func (m matcher) compete(c *column, types []*datum.Type) bool {
-	if c.isScalar() {
-		types = slices.DeleteFunc(slices.Clone(types), func(t *datum.Type) bool { return !m.takes(c, t, false) })
-	}
-	isTime := func(t *datum.Type) bool { return t.Clock != nil }
-	return len(types) > 1 && (c.Clock == "" || slices.ContainsFunc(types, isTime))
-}
-
-// takes reports whether some value of t, which is no union, goes into c. Among several
-// branches of a union, only those of the column's own meaning do.
-func (m matcher) takes(c *column, t *datum.Type, several bool) bool {
+// takes reports whether t, which is no union, has the shape of c. A scalar may need a wider column.
+func (m matcher) takes(c *column, t *datum.Type) bool {
 	switch {
 	case c.Kind == datum.JSON, t.Kind == datum.JSON:
 		return true
 	case m.becomesList(c, t):
-		return m.takes(c.Items, t, several)
+		return m.takes(c.Items, t)
 	case m.becomesSingle(c, t):
-		return m.takes(c, t.Items, several)
+		return m.takes(c, t.Items)
 	case c.isScalar() != t.IsScalar(), t.Form == datum.Inline:
 		return false
 	case c.isScalar():
-		return m.takesScalar(c, t) && (!several || (c.Clock == "") == (t.Clock == nil))
-	case c.Kind == datum.Record:
-		return t.Kind == c.Kind && (!several || t.Name == c.Source)
+		return true
 	}
-	return t.Kind == c.Kind && m.takesAny(c.Items, t.Items)
+	return t.Kind == c.Kind && (c.Kind == datum.Record || m.takesAny(c.Items, t.Items))
 }
 
 // shape returns the one kind of object or array that the JSON t allows for c, or else t.
@@ -133,22 +77,63 @@ func (m matcher) shape(c *column, t *datum.Type) *datum.Type {
 		return t
 	}
 	shapes := slices.DeleteFunc(slices.Clone(t.Branches), func(b *datum.Type) bool { return b.Target().Kind != c.Kind })
-	if len(shapes) != 1 || !m.takes(c, shapes[0].Target(), false) {
+	if len(shapes) != 1 || !m.takes(c, shapes[0].Target()) {
 		return t
 	}
 	return shapes[0].Target()
 }
 
-func (m matcher) takesScalar(c *column, t *datum.Type) bool {
-	return datum.ConversionOf(t, m.scalar(c, t)) != nil && (m.protobuf || (c.Kind == datum.Boolean) == (t.Kind == datum.Boolean))
+// reads reports whether values of the scalar t keep their meaning in c, if they fit. types are all
+// that its field has in this schema.
+func (m matcher) reads(c *column, t *datum.Type, types []*datum.Type) bool {
+	switch {
+	case c.Given, c.Kind == datum.String:
+		return true
+	case (c.Kind == datum.Boolean) != (t.Kind == datum.Boolean) && !m.protobuf:
+		return false
+	case (c.Clock == "") == (t.Clock == nil), c.Clock != "" && t.Kind == datum.String:
+	case !isInteger(c.Kind) || !isInteger(t.Kind):
+		return false
+	// Avro lets a count gain or lose its logical type. A database has changed its column's meaning, and so has a union of both.
+	case m.options.ConnectTypes && c.Counts == "", slices.ContainsFunc(types, isTime) && slices.ContainsFunc(types, isCount):
+		return false
+	}
+	return datum.ConversionOf(t, m.scalar(c, t)) != nil
 }
 
-// scalar is the type to which from is converted for c: with the unit of time that c counts, or
-// the numbers of the Protobuf enum that c was made for.
+func isInteger(k datum.Kind) bool { return k == datum.Int || k == datum.Long }
+func isTime(t *datum.Type) bool   { return t.Clock != nil }
+func isCount(t *datum.Type) bool  { return t.Clock == nil && isInteger(t.Kind) }
+
+// wider returns the type that the scalar column c needs for the values of the scalar t. That may be its own.
+func (m matcher) wider(c *column, t *datum.Type) widen.Type {
+	own := m.options.scalarColumn(t).typ()
+	switch {
+	case !m.reads(c, t, nil):
+	case c.countsTime(t):
+		own = widen.Type{Kind: t.Kind}
+	case c.Clock != "" && t.Clock == nil, m.protobuf && (c.Kind == datum.Boolean || t.Kind == datum.Boolean || t.Kind == datum.Enum):
+		return c.typ()
+	case isRaw(c.typ()) && (own == widen.Text || own.Kind == datum.Fixed && t.Size != c.Size):
+		own = bytesType
+	}
+	return join(c.typ(), own)
+}
+
+// scalar is the type to which from is converted for c: with the unit of time that c counts, the
+// numbers of the Protobuf enum that c was made for, or the type that c had for such values.
 func (m matcher) scalar(c *column, from *datum.Type) *datum.Type {
 	t := c.scalar()
 	if c.Counts != "" && c.countsTime(from) {
 		t.Clock = datum.ClockNamed(c.Counts)
+	}
+	if c.Clock != "" && !c.Given && m.options.ConnectTypes { // a copy of a database has all its digits
+		t.Form = datum.Unrounded
+	}
+	if c.Was != nil && m.wentInto(*c.Was, from) {
+		t.Was = &datum.Type{Kind: c.Was.Kind, Clock: datum.ClockNamed(c.Was.Clock), Precision: c.Was.Precision, Scale: c.Was.Scale}
+	} else if c.Kind == datum.String {
+		t.Form = datum.Text
 	}
 	if m.protobuf && c.Source != "" && from.Kind != datum.Enum {
 		if enum := m.types.find(c.Source); enum != nil {
@@ -158,9 +143,13 @@ func (m matcher) scalar(c *column, from *datum.Type) *datum.Type {
 	return t
 }
 
+// wentInto reports whether a column of some type took the values of the scalar t as they are.
+func (m matcher) wentInto(was widen.Type, t *datum.Type) bool {
+	return join(was, m.options.scalarColumn(t).typ()) == was
+}
+
 // countsTime reports whether c is a plain integer, and t counts units of time.
 func (c *column) countsTime(t *datum.Type) bool {
-	isInteger := func(k datum.Kind) bool { return k == datum.Int || k == datum.Long }
 	return c.Clock == "" && isInteger(c.Kind) && t.Clock != nil && isInteger(t.Kind)
 }
 

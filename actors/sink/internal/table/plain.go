@@ -2,6 +2,7 @@ package table
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"iter"
 	"slices"
@@ -14,36 +15,49 @@ import (
 // share one table: a directory for each pod would fill the sink's state in time.
 const plainTablesBytes = 4 << 20
 
-// PlainRow is Row with Options.Plain. If r's table must grow, it grows for the rest of r's batch
-// too: each change begins a new file, and a later record may show that a number has fractions.
+// PlainRow is Row with Options.Plain. If r's table must grow or widen, it does so for the rest of
+// r's batch too: each change begins a new file or rewrites the old ones.
 func (s *Set) PlainRow(dst []byte, r Record, batch iter.Seq[Record]) (Row, error) {
 	p, row, err := s.plainRow(dst, r)
-	if err != nil || s.encoder.Unknown == 0 && !s.encoder.Mismatched {
+	if err != nil || s.encoder.Unknown == 0 && len(s.encoder.Misfits) == 0 {
 		return row, err
 	}
-	g := grower{table: p.table, frozen: s.options.frozen()}
-	if g.add(r.Value.Data); !g.changed {
+	name := p.columns.Table
+	g := grower{set: s, name: name, table: p.table, fits: len(s.encoder.Misfits) == 0}
+	if err := g.add(r.Value.Data); err != nil {
+		return row, err
+	}
+	if g.fits && len(g.undo) == 0 {
 		return row, nil
 	}
+	widens := len(g.needs()) > 0
+	g.fits = false
 	for other := range batch {
 		if slices.Equal(other.Topic, r.Topic) {
-			g.add(other.Value.Data)
+			_ = g.add(other.Value.Data) // it fails again in its turn
 		}
 	}
+	if widens { // another record may never get as far as its row
+		if err := s.widenInPlace(name, g.needs()); err != nil {
+			g.rollBack(0)
+			return row, err
+		}
+	}
+	g.typeNewColumns()
 	s.options.Iceberg.number(p.table.Root)
 	p.table.Root.nameFields(s.options.Reserved, strings.ToLower)
 	p.table.Root.assignIDs(s.options.Path)
-	if err := s.commit(p.columns.Table, p.table); err != nil {
+	if err := s.commit(name, p.table); err != nil {
 		return row, err
 	}
-	for _, member := range g.split {
-		if s.options.OnFractions != nil {
-			s.options.OnFractions(member)
-		}
+	if _, row, err = s.plainRow(dst, r); err == nil && len(s.encoder.Misfits) > 0 {
+		err = errNoPlace
 	}
-	_, row, err = s.plainRow(dst, r)
 	return row, err
 }
+
+// errNoPlace keeps a value from being lost if the grower and the encoder disagree on it.
+var errNoPlace = errors.New("no column holds one of its values")
 
 func (s *Set) plainRow(dst []byte, r Record) (p *plan, row Row, err error) {
 	if p, err = s.plan(r); err != nil {
@@ -79,13 +93,13 @@ func (c *column) plainType() *datum.Type {
 	t := c.scalar()
 	switch c.Kind {
 	case datum.Record:
-		fields, first := make([]datum.Field, len(c.Fields)), map[string]int{}
+		fields, filled := make([]datum.Field, len(c.Fields)), map[string]bool{"": true}
 		for i, f := range c.Fields {
-			fields[i] = datum.Field{Name: cmp.Or(f.Field, noMember), Type: f.plainType()}
-			if whole, ok := first[f.Field]; ok {
-				fields[i].Twin, fields[whole].Twin = whole+1, i+1
+			fields[i] = datum.Field{Name: f.Field, Type: f.plainType()}
+			if filled[f.Field] { // a vacant or second column
+				fields[i].Name = noMember
 			}
-			first[f.Field] = i
+			filled[f.Field] = true
 		}
 		t.SetFields(fields...)
 	case datum.Array, datum.Map:

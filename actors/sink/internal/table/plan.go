@@ -15,19 +15,25 @@ type plan struct {
 	step    step        // for a datum
 	json    *datum.Type // for JSON
 	err     error       // why there is no plan
+
+	matcher matcher
+	places  map[*datum.Type]*column // of the types in json, unless it is plain
+	// rewrites are the wider columns that the type asks for, and that nobody has refused.
+	rewrites []need
 }
 
 // Row is a record as its table holds it. It is valid until the next one.
 type Row struct {
 	Columns *Columns
 	Data    []byte // a datum of Columns.Avro
-	// Unmapped is what Data lacks, or has only rounded.
+	// Unmapped is what has no column, or is only rounded in it.
 	Unmapped datum.Unmapped
 	// Missing counts those of its values whose fields have no column.
 	Missing int
 	// Ignored counts what Options.IgnoreUnknown has left out of that.
 	Ignored int
 	// Mismatched says that some JSON has another type than its column, and so perhaps than its schema.
+	// It is also set beside a Widening, which an invalid record must not bring about.
 	Mismatched bool
 	// Named is the record with the table's names for its fields.
 	Named datum.Value
@@ -54,6 +60,9 @@ func (p *plan) jsonRow(e *datum.Encoder, dst []byte, v datum.Value) (row Row, er
 	return p.objectRow(e, dst, text)
 }
 
+// strayKey is the path of a body that is no object. No column has that name.
+const strayKey = "@body"
+
 // objectRow keeps JSON that is no object as unmapped.
 func (p *plan) objectRow(e *datum.Encoder, dst, text []byte) (row Row, err error) {
 	object, stray := text, text[0] != '{'
@@ -68,7 +77,7 @@ func (p *plan) objectRow(e *datum.Encoder, dst, text []byte) (row Row, err error
 	}
 	if row.Unmapped, row.Mismatched = e.Unmapped, e.Mismatched || stray; stray {
 		row.Unmapped.Add(text)
-		row.Unmapped.InField(0, valueField)
+		row.Unmapped.InField(0, strayKey)
 	}
 	return row, err
 }

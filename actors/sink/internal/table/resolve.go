@@ -3,7 +3,6 @@ package table
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/sluicehq/sluice/internal/schema/datum"
@@ -14,6 +13,7 @@ type rowState struct {
 	unmapped datum.Unmapped
 	ignored  int
 	missing  int
+	misfits  []misfit // unless it is empty, the row does not count
 	fields   [][]byte // a stack: the fields of each open record
 	err      error    // the first
 }
@@ -43,7 +43,7 @@ type resolver struct {
 	sortMaps bool
 }
 
-// column returns the step for a field or item. It deals with null and with what does not fit, so it is always Exact.
+// column returns the step for a field or item. It deals with null and with what is rounded, so it is always Exact.
 func (b resolver) column(c *column, t *datum.Type, place string) step {
 	if c.Kind == datum.JSON {
 		return jsonColumn(c, b.speller.at(place, t))
@@ -53,19 +53,23 @@ func (b resolver) column(c *column, t *datum.Type, place string) step {
 		branches = []*datum.Type{t}
 	}
 	types, _ := t.Alternatives()
-	steps, several := make([]step, len(branches)), b.compete(c, types)
-	var printed *datum.Type // nil if all values fit
+	steps := make([]step, len(branches))
+	var printed *datum.Type // nil if no value can be rounded
 	for i, branch := range branches {
-		if branch.Kind == datum.Null {
+		switch {
+		case branch.Kind == datum.Null:
 			continue
-		}
-		takes := b.takes(c, branch, several)
-		if steps[i] = noFit; takes {
-			steps[i] = b.value(c, branch, place)
-		} else if c.Given {
+		case b.takes(c, branch):
+			steps[i] = b.value(c, branch, types, place)
+		case c.Given:
 			steps[i] = b.byText(c, branch)
+		default:
+			steps[i] = orMisfit(c, branch, noFit)
 		}
-		if !takes || steps[i] != nil && (c.isScalar() || b.becomesSingle(c, branch)) {
+		if isAnotherRecord(c, branch, types) {
+			steps[i] = rounded(steps[i])
+			printed = b.speller.at(place, t)
+		} else if steps[i] != nil && (c.isScalar() || c.Given || b.becomesSingle(c, branch)) {
 			printed = b.speller.at(place, t)
 		}
 	}
@@ -84,21 +88,46 @@ func (b resolver) column(c *column, t *datum.Type, place string) step {
 			return append(dst, datum.NullBranch), datum.Exact
 		}
 		out, fit := steps[i].run(r, c.beginValue(dst), value)
-		if fit == datum.Rounded && b.options.IgnoreUnknown && !b.becomesSingle(c, t) {
+		if fit == datum.Rounded && b.options.IgnoreUnknown {
 			r.ignored++
-		} else if fit != datum.Exact {
+		} else if fit == datum.Rounded {
 			r.keep(printed, data)
-		}
-		if fit == datum.NoFit {
-			if out = append(dst, datum.NullBranch); !c.Nullable {
-				r.fail(fmt.Errorf("%s: the value is out of range", place))
-			}
 		}
 		return out, datum.Exact
 	}
 }
 
+// isAnotherRecord reports whether t shares c with the other records of a union, though c was not
+// made for it. The columns do not say which of them a value was.
+func isAnotherRecord(c *column, t *datum.Type, types []*datum.Type) bool {
+	isRecord := func(t *datum.Type) bool { return t.Kind == datum.Record && !t.IsScalar() }
+	isSibling := func(other *datum.Type) bool { return other != t && isRecord(other) }
+	return c.Kind == datum.Record && isRecord(t) && t.Name != c.Source && slices.ContainsFunc(types, isSibling)
+}
+
+func rounded(s step) step {
+	return func(r *rowState, dst, data []byte) ([]byte, datum.Fit) {
+		dst, _ = s.run(r, dst, data)
+		return dst, datum.Rounded
+	}
+}
+
 func noFit(_ *rowState, dst, _ []byte) ([]byte, datum.Fit) { return dst, datum.NoFit }
+
+// orMisfit notes the values of t that s cannot put into c.
+func orMisfit(c *column, t *datum.Type, s step) step {
+	found := misfit{column: c, typ: t}
+	return func(r *rowState, dst, data []byte) ([]byte, datum.Fit) {
+		out, fit := s(r, dst, data)
+		if fit != datum.NoFit {
+			return out, fit
+		}
+		if !slices.ContainsFunc(r.misfits, func(m misfit) bool { return m.column == c && m.typ == t }) {
+			r.misfits = append(r.misfits, found)
+		}
+		return dst, datum.Exact
+	}
+}
 
 func (c *column) beginValue(dst []byte) []byte {
 	if c.Nullable {
@@ -117,8 +146,8 @@ func jsonColumn(c *column, t *datum.Type) step {
 	}
 }
 
-// value returns the step for a type that c takes, without the branch of a nullable column.
-func (b resolver) value(c *column, t *datum.Type, place string) step {
+// value returns the step for a type that c takes, without the branch of a nullable column. It is one of its field's types.
+func (b resolver) value(c *column, t *datum.Type, types []*datum.Type, place string) step {
 	switch {
 	case b.becomesList(c, t):
 		item := b.column(c.Items, t, place)
@@ -127,7 +156,7 @@ func (b resolver) value(c *column, t *datum.Type, place string) step {
 			return datum.EndItems(out, len(dst), 1), datum.Exact
 		}
 	case b.becomesSingle(c, t):
-		return lastItem(t, b.value(c, t.Items, itemPlace(place)))
+		return orMisfit(c, t, onlyItem(t, b.value(c, t.Items, nil, itemPlace(place))))
 	case c.Kind == datum.Record:
 		return b.record(c, t)
 	case t.Kind == datum.Map && b.sortMaps && !b.protobuf: // those are sorted already
@@ -137,32 +166,32 @@ func (b resolver) value(c *column, t *datum.Type, place string) step {
 		}
 	case !c.isScalar():
 		return eachItem(t, b.column(c.Items, t.Items, itemPlace(place)))
+	case !b.reads(c, t, types):
+		return orMisfit(c, t, noFit)
 	}
 	to := b.scalar(c, t)
 	if c.countsMillis(t) {
-		return throughMillis(t, to)
+		return orMisfit(c, t, throughMillis(t, to))
 	}
-	if datum.Copies(t, to) {
+	if to.Was == nil && datum.Copies(t, to) {
 		return nil
 	}
 	convert := datum.ConversionOf(t, to)
-	return func(_ *rowState, dst, data []byte) ([]byte, datum.Fit) {
+	return orMisfit(c, t, func(_ *rowState, dst, data []byte) ([]byte, datum.Fit) {
 		return convert(dst, datum.Value{Type: t, Data: data}, to)
-	}
+	})
 }
 
-// lastItem reads a list that is not empty as Protobuf reads it into a single field.
-func lastItem(t *datum.Type, item step) step {
+// onlyItem reads a list that is not empty into a single field.
+func onlyItem(t *datum.Type, item step) step {
 	return func(r *rowState, dst, data []byte) ([]byte, datum.Fit) {
-		items, count := datum.ItemsOf(t, data), 0
-		for items.Next() {
-			count++
+		items := datum.ItemsOf(t, data)
+		items.Next()
+		first := items.Data
+		if items.Next() {
+			return dst, datum.NoFit
 		}
-		dst, fit := item.run(r, dst, items.Data)
-		if count > 1 {
-			fit = max(fit, datum.Rounded)
-		}
-		return dst, fit
+		return item.run(r, dst, first)
 	}
 }
 

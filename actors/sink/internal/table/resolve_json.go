@@ -8,28 +8,47 @@ import (
 
 var stringType = &datum.Type{Kind: datum.String}
 
-// jsonType returns the type with which an Encoder makes the datum of c, of JSON whose schema says t.
-// A member that t does not declare still goes into its column, if it fits.
-func (m matcher) jsonType(c *column, t *datum.Type) *datum.Type {
+// jsonResolver makes the types with which an Encoder makes rows of JSON that has a schema.
+type jsonResolver struct {
+	matcher
+	places map[*datum.Type]*column // the column of each type that it has made
+}
+
+// typeOf returns the type for c, of JSON whose schema says t. A member that t does not declare
+// still goes into its column.
+func (m jsonResolver) typeOf(c *column, t *datum.Type) *datum.Type {
 	types, _ := t.Alternatives()
-	if t = m.shape(c, types[0]); !m.takes(c, t, false) {
+	if t = m.shape(c, types[0]); !m.takes(c, t) {
 		t = datum.Any
 	}
 	out := c.scalar()
 	switch {
 	case c.Kind == datum.Record:
-		out.SetFields(m.jsonFields(c, t)...)
+		out.SetFields(m.fields(c, t)...)
 	case c.Items != nil && t.Items != nil:
-		out.Items = m.jsonType(c.Items, t.Items)
+		out.Items = m.typeOf(c.Items, t.Items)
 	case c.Items != nil:
-		out.Items = m.jsonType(c.Items, datum.Any)
+		out.Items = m.typeOf(c.Items, datum.Any)
+	case c.Kind == datum.JSON:
 	case t.Kind == datum.JSON && c.Clock != "": // a number is no time
 		out.Written = stringType
 	case t.Kind == datum.JSON && c.Kind == datum.Double:
 		out.Form = datum.Finite
-	case c.isScalar() && (t.Clock != nil || out.Clock != nil || t.Form != datum.Plain || t.Kind != c.Kind && !exactInJSON(t)):
+	case t.Kind == datum.JSON:
+	case !m.reads(c, t, nil):
+		out = &datum.Type{Kind: datum.Null, Written: t} // which no value fits
+	case c.Kind == datum.String && !c.Given && (t.Kind != c.Kind || t.Clock != nil):
+		out = m.scalar(c, t)
+		if out.Was != nil || !exactInJSON(t) || t.Clock != nil {
+			out.Written = t
+		}
+	case out.Clock != nil:
+		out = m.scalar(c, t)
+		out.Written = t
+	case t.Clock != nil || t.Form != datum.Plain || t.Kind != c.Kind && !exactInJSON(t):
 		out.Written = t
 	}
+	m.places[out] = c
 	if c.Nullable {
 		return datum.Nullable(out)
 	}
@@ -44,7 +63,7 @@ func exactInJSON(t *datum.Type) bool {
 // noMember is not UTF-8, and so the name of no member.
 const noMember = "\xff"
 
-func (m matcher) jsonFields(c *column, t *datum.Type) []datum.Field {
+func (m jsonResolver) fields(c *column, t *datum.Type) []datum.Field {
 	declared, named := map[*column]*datum.Type{}, map[string]bool{}
 	for i, field := range m.columnsOf(c, t) {
 		declared[field], named[t.Fields[i].Name] = t.Fields[i].Type, true
@@ -52,14 +71,14 @@ func (m matcher) jsonFields(c *column, t *datum.Type) []datum.Field {
 	fields := make([]datum.Field, len(c.Fields))
 	for i, field := range c.Fields {
 		name, written := cmp.Or(field.Field, field.Name), declared[field]
-		if written == nil {
+		if written == nil { // or it is a second column
 			taken := named[name]
 			named[name] = true
 			if written = datum.Any; taken {
 				name = noMember
 			}
 		}
-		fields[i] = datum.Field{Name: name, Type: m.jsonType(field, written)}
+		fields[i] = datum.Field{Name: name, Type: m.typeOf(field, written)}
 	}
 	return fields
 }

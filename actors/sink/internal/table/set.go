@@ -25,8 +25,6 @@ type Options struct {
 	strict bool // once that is known
 	// Plain is for JSON without a schema. It needs ByTopic and Strict.
 	Plain bool
-	// OnFractions, if set, is told of a member that gets a second column.
-	OnFractions func(member string)
 	// ByTopic and ByType say that there is a table for each topic, and for each record type.
 	ByTopic, ByType bool
 	// Path leads to a table's columns within a file, and Reserved are the names beside them.
@@ -83,6 +81,9 @@ type Set struct {
 	// storedBytes is the size of the tables in stored.
 	storedBytes int
 
+	refused map[refusalKey]error
+	seconds []string // see SecondColumns; nil until it is asked for
+
 	open   map[string]*table
 	plans  map[planKey]*plan
 	made   int // plans since DropCache
@@ -101,7 +102,7 @@ type planKey struct {
 
 // NewSet continues the tables in a sink's state.
 func NewSet(options Options, state map[string][]byte) (*Set, error) {
-	s := &Set{options: options, stored: map[string][]byte{originKey: state[originKey]}, changes: map[string][]byte{}}
+	s := &Set{options: options, stored: map[string][]byte{originKey: state[originKey]}, changes: map[string][]byte{}, refused: map[refusalKey]error{}}
 	if s.encoder.Keep = datum.UnknownMember | datum.FinerTime | datum.RoundedNumber | datum.Mismatch; options.RejectUnknown {
 		s.encoder.Refuse = datum.UnknownMember
 	} else if options.IgnoreUnknown {
@@ -150,20 +151,42 @@ func (s *Set) Save(keep func(key string, value []byte) error) error {
 }
 
 // Row appends the row of a record to dst, after its table has evolved for it. An error is the
-// record's fault, unless it is that of r.Versions.
-func (s *Set) Row(dst []byte, r Record) (row Row, _ error) {
-	p, err := s.plan(r)
-	if err != nil {
-		return row, err
+// record's fault, unless it is a *Widening or that of r.Versions.
+func (s *Set) Row(dst []byte, r Record) (Row, error) {
+	for {
+		p, err := s.plan(r)
+		if err != nil {
+			return Row{}, err
+		}
+		row, err := s.typedRow(p, dst, r.Value)
+		if err != nil || len(s.state.misfits) == 0 && len(p.rewrites) == 0 {
+			return row, err
+		}
+		needs, err := s.needsOf(p, s.state.misfits)
+		if err == nil {
+			err = s.widenInPlace(p.columns.Table, needs)
+		}
+		if err == nil {
+			err = s.commit(p.columns.Table, p.table)
+		}
+		if err != nil {
+			return row, err
+		}
 	}
-	v := r.Value
-	v.Type = p.named
+}
+
+// typedRow leaves what does not fit in s.state.misfits.
+func (s *Set) typedRow(p *plan, dst []byte, v datum.Value) (row Row, err error) {
+	v.Type, s.state.misfits = p.named, nil
 	err = schema.Reading(len(v.Data), func() (err error) {
 		switch {
 		case v.Data == nil:
 			row = p.nullRow(dst)
 		case v.IsJSON:
 			row, err = p.jsonRow(&s.encoder, dst, v)
+			for _, m := range s.encoder.Misfits {
+				s.state.misfits = append(s.state.misfits, misfit{p.places[m.Type], m.Type.Written, m.Data})
+			}
 		default:
 			row, err = p.datumRow(&s.state, dst, v)
 		}
@@ -244,6 +267,7 @@ func (s *Set) newPlan(r Record) (_ *plan, outage error) {
 		return nil, outage
 	}
 	p := t.planFor(r.Value, known, &evolver{matcher: matcher{options: &s.options}, inherited: s.Inherited() && t.Root == nil})
+	p.rewrites = slices.DeleteFunc(p.rewrites, func(n need) bool { return s.refusal(name, n.column) != nil })
 	before, leaves := t.columns, t.Root.leaves()
 	p.err = s.commit(name, t)
 	if p.columns = t.columns; p.columns == before && p.json == nil {

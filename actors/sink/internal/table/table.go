@@ -3,6 +3,9 @@
 // For each schema, once: its types get their stable names (rename.go), the table gains what it
 // lacks (evolve.go), and a plan is made (resolve.go). A record then only runs that plan.
 // Plain JSON has no schema, so its values make the table grow (plain.go, grow.go).
+//
+// A column holds every value of its field. For a value that does not fit, the column widens
+// (lattice.go, widening.go), or else the record is refused (misfit.go).
 package table
 
 import (
@@ -93,8 +96,7 @@ const valueField = "value"
 // planFor evolves t for v, whose types have their stable names. known are the names from before.
 func (t *table) planFor(v datum.Value, known namedTypes, e *evolver) *plan {
 	own := v.Branch().Type.Target()
-	e.matcher, e.members = matcher{types: t.Types, protobuf: isProtobuf(own), keepLongs: e.options.strict, options: e.options}, t.Members
-	e.avro = !v.IsJSON && !e.protobuf && !e.options.Debezium // whose unions only add null
+	e.matcher, e.members = matcher{types: t.Types, protobuf: isProtobuf(own), options: e.options}, t.Members
 	if t.Root == nil {
 		t.begin(v.Type, e)
 	}
@@ -114,8 +116,10 @@ func (t *table) planFor(v datum.Value, known namedTypes, e *evolver) *plan {
 		t.Root.nameFields(e.options.Reserved, strings.ToLower) // DuckDB, Hive and Spark ignore case
 	}
 	t.Numbered = t.Root.assignIDs(e.options.Path) || t.Numbered
+	p.matcher, p.rewrites = e.matcher, e.rewrites
 	if v.IsJSON {
-		p.json = e.jsonType(t.Root, own)
+		p.places = map[*datum.Type]*column{}
+		p.json = jsonResolver{e.matcher, p.places}.typeOf(t.Root, own)
 	} else {
 		p.step = resolver{e.matcher, speller{t.Spellings, map[*datum.Type]*datum.Type{}}, t.Sorted}.record(t.Root, own)
 	}

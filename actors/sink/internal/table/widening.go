@@ -37,12 +37,3 @@ func (w *Widening) Widen(inexact *widen.InexactError) {
 		}
 	}
 }
-
-// Misfit is the error for a record with a value that its column cannot hold, and cannot be widened for.
-// The record is a dead letter.
-type Misfit struct {
-	Field  string // its path
-	Reason string // with the remedy
-}
-
-func (m *Misfit) Error() string { return "field " + m.Field + ": " + m.Reason }

@@ -43,7 +43,6 @@ type Maker struct {
 	reader   reader
 	event    event
 	versions func() ([]*datum.Type, error) // of event's schema
-	split    []string                      // the members to which event has given a second column
 	checker  parquet.Checker
 
 	key, partition, scratch []byte
@@ -68,8 +67,7 @@ func NewMaker(o Options, f Format, upsert bool) *Maker {
 	}
 	m.set, _ = table.NewSet(table.Options{ // only a state can be wrong
 		Iceberg: &m.ice, Strict: new(true), Inherited: new(false), Reserved: reserved, Debezium: f.Debezium, Memory: o.Schemas.Pool(),
-		JSONTimes:   o.TimeField != "", // or else no field of a JSON Schema could be one
-		OnFractions: func(member string) { m.split = append(m.split, member) },
+		JSONTimes: o.TimeField != "", // or else no field of a JSON Schema could be one
 	}, nil)
 	return m
 }
@@ -117,17 +115,13 @@ func (m *Maker) Row(dst []byte, batch []record.View, s *record.Slab, i int) (row
 		m.undo(before)
 		return Row{}, err
 	}
-	for _, member := range m.split {
-		m.options.Log.Warn("a member that was a whole number has a fraction; its fractions go into a second column, NAME_2, so query both", "member", member)
-	}
-	m.split = nil
 	return row, nil
 }
 
 func isRequired(f iceberg.NestedField) bool { return f.Required }
 
 func (m *Maker) undo(to state) {
-	m.state, m.version, m.split = to, nil, nil
+	m.state, m.version = to, nil
 	if !m.set.Is(to.layout.version) {
 		_, _ = m.set.Restore(to.layout.version.Stored, nil) // the set has written it
 	}
@@ -259,8 +253,8 @@ func (m *Maker) bodyRow(dst []byte, following iter.Seq[table.Record]) (table.Row
 		r.Versions = m.versions
 	}
 	made, err := m.set.Row(dst, r)
-	if err == nil && made.Mismatched && e.schema != nil { // only a valid value is worth keeping
-		err = schema.Validate(context.Background(), e.schema, e.payload)
+	if made.Mismatched && e.schema != nil { // only a valid value is worth a wider column
+		err = cmp.Or(schema.Validate(context.Background(), e.schema, e.payload), err)
 	}
 	return made, err
 }
