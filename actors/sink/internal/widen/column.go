@@ -94,7 +94,7 @@ func (col *column) widened(from *datum.Type) *datum.Type {
 		}
 		return withItems(from, items)
 	}
-	if col.change.To.isStoredAs(from) {
+	if col.change.To.IsStoredAs(from) {
 		return from
 	}
 	return col.change.To.datum(col.converter.strict)
@@ -155,8 +155,8 @@ func isTextIfStrict(c *datum.Clock) bool {
 	return c != nil && (c.Family == datum.TimeOfDay || c.Unit == time.Nanosecond)
 }
 
-// isStoredAs reports whether a file's column has the type t already, in one of the ways to store it.
-func (t Type) isStoredAs(stored *datum.Type) bool {
+// IsStoredAs reports whether a file's column has the type t already, in one of the ways to store it.
+func (t Type) IsStoredAs(stored *datum.Type) bool {
 	clock := datum.ClockNamed(t.Clock)
 	switch {
 	case stored.Kind == datum.String:

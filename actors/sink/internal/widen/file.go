@@ -21,17 +21,23 @@ type File struct {
 }
 
 // Open reads the footer of a file that sluice has written. For another it fails with parquet.ErrForeign.
-func Open(file io.ReaderAt, size int64, changes []Change) (_ *File, err error) {
+func Open(file io.ReaderAt, size int64, changes []Change) (*File, error) {
+	opened, err := parquet.Open(file, size)
+	if err != nil {
+		return nil, err
+	}
+	return (&File{file: opened}).With(changes)
+}
+
+// With returns the same file with other changes. It reads nothing, and fails if they do not suit its columns.
+func (f *File) With(changes []Change) (_ *File, err error) {
 	text, _ := json.Marshal(changes) // they always encode
 	hash := sha256.Sum256(text)
-	f := &File{changes: changes, mark: hex.EncodeToString(hash[:16])}
-	if f.file, err = parquet.Open(file, size); err != nil {
+	other := &File{file: f.file, changes: changes, mark: hex.EncodeToString(hash[:16])}
+	if other.whole, err = other.newConverter(f.file.Type()); err != nil {
 		return nil, err
 	}
-	if f.whole, err = f.newConverter(f.file.Type()); err != nil {
-		return nil, err
-	}
-	return f, nil
+	return other, nil
 }
 
 func (f *File) newConverter(from *datum.Type) (*Converter, error) {
