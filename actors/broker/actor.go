@@ -70,6 +70,8 @@ func (p *Peer) Receive(ctx actor.Context) {
 			defer cancel()
 			reply(p.b.LagReader.endsFor(ctx, m))
 		})
+	case AskChannels:
+		p.b.placement.channels.answer(m, func(r ChannelsAre) { reply(r) })
 	case AskLogs:
 		answerLater(p.b.env, LogsAre{}, func(r LogsAre) { reply(r) }, func() LogsAre { return p.b.heldLogs.describe(m) })
 	case LeaderNews:

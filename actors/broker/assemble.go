@@ -57,6 +57,7 @@ func assemble(env Env, restored persistence.Restored) *Broker {
 		recovery:   &recovery{env: e, restored: restored},
 		deleted:    &DeletedLogs{store: env.Store, logs: map[string]DeletedLog{}},
 		configSync: newConfigSync(co.progress.awaitConfigs),
+		channels:   newChannelPositions(e, c, l, co),
 		cleaners:   logcleaner.NewPool(c.liveConfig, env.Memory.Compaction),
 		throttle:   throttle.New(throttle.Env{Node: e.Node(), Configs: env.Settings.Configs, Image: c.image, Leadership: l.Leadership}),
 	}

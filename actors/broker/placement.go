@@ -48,6 +48,7 @@ type placement struct {
 	throttle   *throttle.Throttle
 	cleaners   *logcleaner.Pool
 	configSync *configSync
+	channels   *channelPositions
 
 	// The state of one incarnation.
 	in     *service.Run
@@ -271,7 +272,7 @@ func (pl *placement) startPartition(image *controller.Image, t *controller.Topic
 	p := &t.Partitions[index]
 	env := partition.Env{
 		Store: pl.env.Store, Tree: pl.env.Tree, Log: pl.env.Log, Node: uint64(pl.env.Settings.Node),
-		ID: partition.ID{Topic: t.Name, Index: index}, TopicID: t.ID, Config: config, SyncConfig: pl.configSync.sync,
+		ID: partition.ID{Topic: t.Name, Index: index}, TopicID: t.ID, Config: config, SyncConfig: pl.configSync.sync, ReadTo: pl.channels.readTo,
 		Exchange: pl.env.Exchange, Founders: numbers[uint64](p.Founders), Leads: pl.leaders.leads, ISRChanged: pl.leaders.touch,
 		Disks: pl.disks, RefillRoom: &pl.disks.refills, Throttle: pl.throttle, Cleaners: pl.cleaners, Priority: priorityOf(t.Name), ProducerMemory: pl.env.Memory.Producers,
 		Tier: pl.env.Tier, Restored: restoredHead(image, t, index),

@@ -218,6 +218,22 @@ type Problem struct {
 	NeedsRestart         bool // the actor will not recover by itself
 }
 
+// AskChannels asks how far topic channels have read, by these partitions of the topic of groups.
+// From broker. Answered by ChannelsAre.
+type AskChannels struct{ Coordinators []int32 }
+
+// ChannelsAre counts only if it is Complete.
+type ChannelsAre struct {
+	Positions []ChannelPosition
+	Complete  bool
+}
+
+// ChannelPosition is how far one channel has read the partitions of a topic.
+type ChannelPosition struct {
+	Topic   string
+	Offsets map[int32]int64
+}
+
 // AskLogs asks a node what it has of some partitions.
 // From broker. Answered by LogsAre.
 type AskLogs struct{ Logs []LogID }

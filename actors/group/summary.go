@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/sluicehq/sluice/internal/kafka/laggroup"
 	"github.com/sluicehq/sluice/internal/task"
 )
 
@@ -23,6 +24,8 @@ type Summary struct {
 type TopicOffsets struct {
 	Topic   string
 	Offsets []Offset
+	// OfChannel says that a topic channel has committed one of them.
+	OfChannel bool
 }
 
 // Offset is a committed offset, or the start offset of a share group.
@@ -78,6 +81,7 @@ func (g *Group) summary() Summary {
 	for tp, c := range g.offsets {
 		t := topic(tp.topic)
 		t.Offsets = append(t.Offsets, Offset{Partition: tp.partition, Offset: c.offset})
+		t.OfChannel = t.OfChannel || c.metadata == laggroup.Metadata
 	}
 	if g.share != nil {
 		for _, t := range g.share.topics() {

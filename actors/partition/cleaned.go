@@ -89,10 +89,9 @@ func (c *core) setCleaned(w *persistence.Write, x cleaned) {
 	w.Sets = append(w.Sets, persistence.KV{Key: cleanedKey.in(c.log), Value: x.encode()})
 }
 
-// storeCleaned records that a compaction removes deletes up to the entry at index; 0: none.
-// The compaction may take effect once then is called.
-func (c *core) storeCleaned(index uint64, then func(*core, error)) {
-	next := c.cleaned
+// storeCleaned records which deletes a compaction removes. It may take effect once then is called.
+func (c *core) storeCleaned(pass *partitionlog.Pass, then func(*core, error)) {
+	next, index := c.cleaned, pass.LastCleaned
 	if index > 0 {
 		next = c.nextCleaned(max(index, next.index))
 	} else if c.cleanedStored {
@@ -100,6 +99,9 @@ func (c *core) storeCleaned(index uint64, then func(*core, error)) {
 		return
 	}
 	w := &persistence.Write{}
+	if index > 0 && index == next.index {
+		w.Sets = append(w.Sets, persistence.KV{Key: cleanedEndKey.in(c.log), Value: encodeCleanedEnd(pass)})
+	}
 	c.setCleaned(w, next)
 	c.host.write(w, then)
 }

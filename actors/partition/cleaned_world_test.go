@@ -10,6 +10,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sim"
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -22,7 +23,7 @@ func (c *client) addShortLived(b *record.Builder) {
 // noteCleaned stores what Actor.prepared does, at once as the simulated compaction is.
 func (n *simNode) noteCleaned(index uint64, markers []record.Offset) {
 	c := n.core
-	c.storeCleaned(index, func(*core, error) {})
+	c.storeCleaned(&partitionlog.Pass{LastCleaned: index}, func(*core, error) {})
 	c.producers.DropAborted(markers)
 	c.keepNow()
 	for _, o := range n.disk.small {

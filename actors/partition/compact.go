@@ -84,6 +84,12 @@ func (p *part) preparePass(ctx context.Context, compacting *supervise.Work, stab
 	if err != nil || !ok {
 		return nil, err
 	}
+	if err := p.keepUnread(ctx, &c, log); err != nil {
+		return nil, err
+	}
+	if r, ok, err = plan(); err != nil || !ok {
+		return nil, err
+	}
 	deadline, err := c.Deadline(log, index, r)
 	if err != nil {
 		return nil, err
@@ -107,6 +113,9 @@ func (p *part) preparePass(ctx context.Context, compacting *supervise.Work, stab
 	pass, err = c.PrepareWith(partitionlog.WithProgress(ctx, compacting.Progress), log, r, p.producers.Producer, aborted, p.clock.Wall().UnixMilli())
 	if noSpace, ok := errors.AsType[*partitionlog.SpaceError](err); ok {
 		p.backoff.Store(newSpaceBackoff(config, noSpace.CopyBytes, began, time.Now()))
+	}
+	if err == nil && pass.LastCleaned > 0 && p.readTo(ctx) < pass.CleanedEnd { // a channel has begun meanwhile
+		return nil, pass.Cancel()
 	}
 	return pass, err
 }
@@ -163,7 +172,7 @@ func (a *Actor) prepared(ctx context.Context, pass *partitionlog.Pass, err error
 			a.finishPass(ctx, pass)
 		}
 	}
-	a.core.storeCleaned(pass.LastCleaned, func(c *core, err error) {
+	a.core.storeCleaned(pass, func(c *core, err error) {
 		if err != nil || a.pass != pass || len(pass.Gone) == 0 {
 			stored(c, err)
 			return

@@ -24,6 +24,7 @@ import (
 	"github.com/sluicehq/sluice/internal/topic/topicstats"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // Env is what a partition is started with.
@@ -86,6 +87,9 @@ type Env struct {
 	// SyncConfig returns when Ref.Configure was called for every change that was made before the
 	// call, on whichever node. Retention and compaction wait for it. It may be nil.
 	SyncConfig func(context.Context) error
+	// ReadTo returns the lowest position of the topic channels in a partition, or AllRead. Compaction
+	// keeps the tombstones from there on. It may be nil.
+	ReadTo func(context.Context, ID) (record.Offset, error)
 
 	// TendEvery is how often retention, compaction and expiry are looked after;
 	// 0: every ten seconds.

@@ -32,7 +32,7 @@ type Compaction struct {
 	// Store is where a pass spills the hashes of keys that do not fit in the map; nil: nowhere.
 	Store *persistence.Store
 	// KeepDeletesFrom is the Raft index from which on expired tombstones and markers
-	// stay, because a replica needs them; 0: none do.
+	// stay, because a replica or a topic channel needs them; 0: none do.
 	KeepDeletesFrom uint64
 	// Cuts, if not nil, are removed, and supersede nothing.
 	Cuts *Cuts
@@ -171,6 +171,8 @@ type Pass struct {
 	// LastCleaned is the Raft index of the last batch that loses an expired tombstone
 	// or marker; 0: none does.
 	LastCleaned uint64
+	// CleanedEnd is the offset after that batch.
+	CleanedEnd record.Offset
 	// SpillErr is why the range ends where the map was full, although there is a Store.
 	SpillErr error
 	// Slot is that of the Compaction. Its owner releases it after Finish or Cancel.
@@ -263,7 +265,7 @@ func (p *Pass) clean(ctx context.Context, run *passRun) error {
 		if c.Expired > 0 && c.KeepExpired {
 			p.backlog.Horizon = c.now
 		} else if c.Expired > 0 {
-			p.LastCleaned = e.Index
+			p.LastCleaned, p.CleanedEnd = e.Index, e.Last+1
 		}
 		if out == nil {
 			p.rewrite.Drop(e)

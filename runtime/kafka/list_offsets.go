@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"context"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"time"
@@ -35,7 +37,8 @@ func (h *partitionHandler) listOffsets(r *request) {
 		for j := range req.Topics[i].Partitions {
 			p := &req.Topics[i].Partitions[j]
 			_, gaps := gapquery.Requested(&p.UnknownTags)
-			looks = looks || gaps || p.Timestamp >= 0 || p.Timestamp == offsetMaxTime
+			_, cleaned := kafkatag.Find(&p.UnknownTags, gapquery.CleanedTag)
+			looks = looks || gaps || cleaned || p.Timestamp >= 0 || p.Timestamp == offsetMaxTime
 			c.ask(h.clusterView, req.Topics[i].Topic, p.Partition)
 		}
 	}
@@ -97,6 +100,7 @@ func (h *partitionHandler) offsets(req *kmsg.ListOffsetsRequest, version int16, 
 				}
 				if err == nil {
 					addGaps(ref, want, began.Add(tierGapsTimeout), &p)
+					addCleanedEnd(ref, want, began.Add(cleanedEndTimeout), &p)
 				}
 			}
 			p.ErrorCode = codeOf(err)
@@ -118,6 +122,23 @@ func addGaps(ref partition.Ref, want *kmsg.ListOffsetsRequestTopicPartition, dea
 		gaps = ref.GapsWithLastMarkers
 	}
 	p.UnknownTags.Set(gapquery.Tag, gaps(record.Offset(q.From), deadline).Append(nil))
+}
+
+// cleanedEndTimeout is how long a request waits for the partitions' actors.
+const cleanedEndTimeout = time.Second
+
+// addCleanedEnd answers a gapquery.CleanedTag, if want has one.
+func addCleanedEnd(ref partition.Ref, want *kmsg.ListOffsetsRequestTopicPartition, deadline time.Time, p *kmsg.ListOffsetsResponseTopicPartition) {
+	if _, asked := kafkatag.Find(&want.UnknownTags, gapquery.CleanedTag); !asked {
+		return
+	}
+	ctx, cancel := context.WithDeadline(context.Background(), deadline)
+	defer cancel()
+	value := []byte{}
+	if end, err := ref.CleanedEnd(ctx); err == nil {
+		value = binary.BigEndian.AppendUint64(value, uint64(end))
+	}
+	p.UnknownTags.Set(gapquery.CleanedTag, value)
 }
 
 func offsetAt(ref partition.Ref, c *confirmation, want *kmsg.ListOffsetsRequestTopicPartition, committed bool, version int16, p *kmsg.ListOffsetsResponseTopicPartition) error {

@@ -85,6 +85,8 @@ var wire = []codec{
 	packed[broker.QuorumIs](216),
 	plain[broker.AskLogs](220),
 	plain[broker.LogsAre](221),
+	plain[broker.AskChannels](222),
+	plain[broker.ChannelsAre](223),
 	plain[broker.DiskReport](230),
 	plain[broker.HealthReport](240),
 

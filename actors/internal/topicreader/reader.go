@@ -31,7 +31,7 @@ type Config struct {
 	// StateTopic is created on first use, with the replication factor of Topic.
 	StateTopic string
 	// Group is the consumer group that mirrors the committed positions, so that lag
-	// shows in the usual tools. Its offsets are never read.
+	// shows in the usual tools, and compaction keeps the tombstones that follow. The channel never goes by them.
 	Group string
 	// Latest makes the first Session on a topic start at its end, not at its start.
 	Latest bool

@@ -36,6 +36,8 @@ type Session struct {
 	fetcher
 	progress progress
 	watching sync.WaitGroup
+	// tombstones is by slot. Only Open and then the watcher use it.
+	tombstones map[int32]tombstoneCheck
 
 	mu      sync.Mutex // one commit at a time
 	journal *journal
@@ -223,6 +225,7 @@ func (s *Session) resume(ctx context.Context, sources map[int32]source, topics [
 		}
 		position[slot] = at
 	}
+	s.noteUnread(sources, position, starts)
 	return position, nil
 }
 
@@ -356,7 +359,7 @@ func (s *Session) Close() {
 	s.watching.Wait()
 	if healthy {
 		ctx, cancel := context.WithTimeout(context.Background(), lastMirrorTimeout)
-		s.mirror(ctx)
+		s.mirror(ctx, s.progress.position((*offsets).done))
 		cancel()
 	}
 	for _, client := range []*kgo.Client{s.consumer, s.client} {

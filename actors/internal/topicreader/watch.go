@@ -34,8 +34,10 @@ func (s *Session) watch() {
 	for range task.NowAndTicks(s.ctx.Done(), watchEvery) {
 		ctx, cancel := context.WithTimeout(s.ctx, watchTimeout)
 		err := s.refresh(ctx)
-		if done := s.progress.position((*offsets).done); !maps.Equal(done, mirrored) || time.Since(mirroredAt) > mirrorRefresh {
-			if s.mirror(ctx) {
+		done := s.progress.position((*offsets).done)
+		s.checkTombstones(ctx, done)
+		if !maps.Equal(done, mirrored) || time.Since(mirroredAt) > mirrorRefresh {
+			if s.mirror(ctx, done) {
 				mirrored, mirroredAt = done, time.Now()
 			}
 		}
@@ -145,9 +147,9 @@ func (s *Session) commitGaps() {
 }
 
 // mirror copies the committed positions to the consumer group, and says whether it could.
-func (s *Session) mirror(ctx context.Context) bool {
+func (s *Session) mirror(ctx context.Context, position Position) bool {
 	cfg, done := &s.reader.cfg, kadm.Offsets{}
-	for slot, offset := range s.progress.position((*offsets).done) {
+	for slot, offset := range position {
 		from := s.slots.Load().sources[slot]
 		done.Add(kadm.Offset{Topic: from.topic, Partition: from.partition, At: offset, LeaderEpoch: -1, Metadata: laggroup.Metadata})
 	}

@@ -1,0 +1,123 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/actors/txn"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// channelPositions implements partition.Env.ReadTo with the offsets that topic channels commit to
+// their groups. Those expire like any others, so a channel that is gone holds nothing back for ever.
+type channelPositions struct {
+	env          *nodeEnv
+	catalog      *Catalog
+	leaders      *Leaders
+	coordination *Coordination
+
+	refresher *configSync
+	latest    atomic.Pointer[positionsByTopic]
+}
+
+// positionsByTopic has each channel's positions in the topics that it reads.
+type positionsByTopic map[string][]ChannelPosition
+
+// readTo returns the lowest position in a partition. A channel that has none there has stopped
+// before the topic grew, and needs all of it: a key's tombstone may follow its value there.
+func (all positionsByTopic) readTo(id partition.ID) record.Offset {
+	lowest := partition.AllRead
+	for _, channel := range all[id.Topic] {
+		lowest = min(lowest, record.Offset(channel.Offsets[id.Index]))
+	}
+	return lowest
+}
+
+func newChannelPositions(e *nodeEnv, c *Catalog, l *Leaders, co *Coordination) *channelPositions {
+	p := &channelPositions{env: e, catalog: c, leaders: l, coordination: co}
+	p.refresher = newConfigSync(p.refresh)
+	return p
+}
+
+func (p *channelPositions) readTo(ctx context.Context, id partition.ID) (record.Offset, error) {
+	if id.Topic == groupTopic || id.Topic == txn.Topic { // coordinators must not wait for each other
+		return partition.AllRead, nil
+	}
+	err := p.refresher.sync(ctx)
+	if err != nil {
+		return 0, err
+	}
+	return p.latest.Load().readTo(id), nil
+}
+
+// refresh fails unless every coordinator of groups answers.
+func (p *channelPositions) refresh(ctx context.Context) error {
+	byNode := map[int32][]int32{}
+	if t, exists := p.catalog.image().Topic(groupTopic); exists {
+		for index := range int32(len(t.Partitions)) {
+			node, _, ok := p.leaders.Leader(partition.ID{Topic: groupTopic, Index: index})
+			if !ok {
+				return ErrNoCoordinator
+			}
+			byNode[node] = append(byNode[node], index)
+		}
+	}
+	all := positionsByTopic{}
+	for node, coordinators := range byNode {
+		q := AskChannels{coordinators}
+		answer, err := askNode(ctx, p.env, node, q, func(done func(ChannelsAre)) { p.answer(q, done) })
+		if err == nil && !answer.Complete {
+			err = errors.New("its group coordinators are not ready")
+		}
+		if err != nil {
+			return fmt.Errorf("ask node %d how far the topic channels have read: %w", node, err)
+		}
+		for _, position := range answer.Positions {
+			all[position.Topic] = append(all[position.Topic], position)
+		}
+	}
+	p.latest.Store(&all)
+	return nil
+}
+
+// answer does not block.
+func (p *channelPositions) answer(q AskChannels, done func(ChannelsAre)) {
+	answerLater(p.env, ChannelsAre{}, done, func() ChannelsAre {
+		ctx, cancel := context.WithTimeout(context.Background(), peerMax)
+		defer cancel()
+		answer := ChannelsAre{Complete: true}
+		for _, index := range q.Coordinators {
+			positions, err := p.positionsAt(ctx, index)
+			if err != nil {
+				return ChannelsAre{}
+			}
+			answer.Positions = append(answer.Positions, positions...)
+		}
+		return answer
+	})
+}
+
+// positionsAt returns those that one of this node's coordinators has.
+func (p *channelPositions) positionsAt(ctx context.Context, coordinator int32) (positions []ChannelPosition, _ error) {
+	ref, err := p.coordination.groups.at(coordinator)
+	if err != nil {
+		return nil, err
+	}
+	groups, err := ref.Summaries(ctx)
+	for _, g := range groups {
+		for _, t := range g.Topics {
+			if !t.OfChannel {
+				continue
+			}
+			position := ChannelPosition{Topic: t.Topic, Offsets: map[int32]int64{}}
+			for _, o := range t.Offsets {
+				position.Offsets[o.Partition] = o.Offset
+			}
+			positions = append(positions, position)
+		}
+	}
+	return positions, err
+}
