@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -82,6 +83,19 @@ func TestTheLastRowOfEachKeyFromDebeziumEqualsTheTable(t *testing.T) {
 	m.Start()
 	psql(t, postgres, "-f", "../testdata/debezium/changes.sql")
 	lakeEqualsTables()
+}
+
+func TestTheManualsQueryGivesTheCurrentRowsOfGeneratedChanges(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	for _, readers := range []string{"parquet-readers", "iceberg-readers"} { // each has another release of DuckDB
+		seed := strconv.Itoa(harness.Choices(t, 9402).IntN(1 << 30))
+		histories := strconv.Itoa(harness.Times(200, 1000, 10_000))
+		out, err := pythonOf(t, readers, "", nil, "../testdata/debezium/current_rows.py", "../../docs/pipelines/tables.md", seed, histories)
+		if t.Log(out); err != nil {
+			t.Error(err)
+		}
+	}
 }
 
 func psql(t *testing.T, postgres *peers.Peer, args ...string) string {
