@@ -51,8 +51,9 @@ func readFixedSchema(settings topologies.Settings, input, unknownFields string) 
 		return nil
 	}
 	switch unknownFields {
-	case "keep":
+	case "auto", "keep":
 		f.encoder.Keep = datum.UnknownMember
+		f.columns.Unmapped = !f.isAvro // whose datums have no other members
 	case "reject":
 		f.encoder.Refuse = datum.UnknownMember
 	}
@@ -90,6 +91,6 @@ func (f *fixedSchema) avoid(names []string) error {
 		}
 	}
 	text, err := json.Marshal(row)
-	f.columns = &table.Columns{Avro: string(text)}
+	f.columns = &table.Columns{Avro: string(text), Unmapped: f.columns.Unmapped}
 	return err
 }

@@ -88,7 +88,7 @@ func (p *Parquet) withColumns(body string, added []recordColumn) (string, error)
 	}
 	for _, c := range added {
 		name := "_" + c.name
-		if p.Evolves() { // the table may have had the name before the setting asked for it
+		if p.Evolves() || c.name == unknownColumn.name { // the body may have had the name before a setting asked for it
 			name = columnname.Free(name, row.has)
 		}
 		add(name, c.typ)
