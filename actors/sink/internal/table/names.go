@@ -116,15 +116,22 @@ func (n *namedType) identify(members []member, related func(key string) []string
 			vacant, taken[f.Name] = append(vacant, at), taken[f.Name] || unique
 		}
 	}
-	var added []int
-	for _, i := range slices.Sorted(maps.Values(unclaimed)) {
-		if v := n.renamedTo(members[i], vacant, related); v >= 0 {
+	added := slices.Sorted(maps.Values(unclaimed))
+	continueWith := func(successor func(m member) int) {
+		added = slices.DeleteFunc(added, func(i int) bool {
+			v := successor(members[i])
+			if v < 0 {
+				return false
+			}
 			f := n.Fields[vacant[v]]
 			places[i], f.Keys, taken[f.Name] = vacant[v], append(f.Keys, members[i].key()), true
 			vacant = slices.Delete(vacant, v, v+1)
-		} else {
-			added = append(added, i)
-		}
+			return true
+		})
+	}
+	continueWith(func(m member) int { return n.renamedTo(m, vacant, related) })
+	if unique {
+		continueWith(func(m member) int { return n.renumberedTo(m, vacant) })
 	}
 	for _, i := range added {
 		m := members[i]
@@ -160,5 +167,14 @@ func (n *namedType) renamedTo(m member, vacant []int, related func(key string) [
 		return slices.ContainsFunc(n.Fields[at].Keys, func(key string) bool {
 			return slices.Contains(m.aliases, key) || slices.Contains(keys, key) || keys == nil && m.number != "" && strings.HasPrefix(key, m.number)
 		})
+	})
+}
+
+// renumberedTo returns which of the vacant fields has m's name under another number, or -1. That is
+// how a field of Protobuf changes its type, and a query by the name must see both.
+func (n *namedType) renumberedTo(m member, vacant []int) int {
+	return slices.IndexFunc(vacant, func(at int) bool {
+		names := n.Fields[at].names()
+		return m.number != "" && n.Fields[at].Name == m.name && names[len(names)-1] == m.name
 	})
 }

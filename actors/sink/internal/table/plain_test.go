@@ -2,6 +2,7 @@ package table
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,22 +18,42 @@ func plainRecord(table, text string) Record {
 	return Record{Topic: []byte(table), Value: datum.Value{Type: datum.Any, Data: []byte(text), IsJSON: true}}
 }
 
-// landPlain delivers a batch, and returns its first row.
-func (s *sink) landPlain(batch ...Record) (row Row) {
+func (s *sink) plainRow(r Record, batch []Record) (Row, error) {
 	s.Helper()
-	var err error
-	if s.run(func(set *Set) { row, err = set.PlainRow(nil, batch[0], slices.Values(batch)) }); err != nil {
+	return s.accepting(func(set *Set) (Row, error) { return set.PlainRow(nil, r, slices.Values(batch)) })
+}
+
+// landPlain delivers a batch, and returns its first row.
+func (s *sink) landPlain(batch ...Record) Row {
+	s.Helper()
+	row, err := s.plainRow(batch[0], batch)
+	if err != nil {
 		s.Fatalf("%.200s: %v", batch[0].Value.Data, err)
 	}
 	return row
 }
 
+// mustLandPlain delivers the lines of text as one batch, and wants a line for each.
 func (s *sink) mustLandPlain(text, want string) {
 	s.Helper()
-	if got, err := s.print(s.landPlain(plainRecord("", text))); got != want {
-		s.Errorf("%s became %s (%v), want %s", text, got, err, want)
+	var batch []Record
+	for line := range strings.SplitSeq(text, "\n") {
+		batch = append(batch, plainRecord("", line))
+	}
+	var outcomes []string
+	for _, r := range batch {
+		line, err := s.outcome(s.plainRow(r, batch))
+		if err != nil {
+			line = err.Error()
+		}
+		outcomes = append(outcomes, line)
+	}
+	if got := lines(outcomes...); got != want {
+		s.Errorf("%s became\n%s, want\n%s", text, got, want)
 	}
 }
+
+func lines(all ...string) string { return strings.Join(all, "\n") }
 
 func TestPlainJSONGainsColumns(t *testing.T) {
 	for name, steps := range map[string][][2]string{
@@ -45,13 +66,13 @@ func TestPlainJSONGainsColumns(t *testing.T) {
 			{`{"o":{"a":1,"p":{"b":2}}}`, `{"o":{"a":1,"p":{"b":2}}}`},
 			{`{}`, `{"o":{"a":null,"p":{"b":null}}}`},
 			{`{"o":{"a":1,"p":null}}`, `{"o":{"a":1,"p":{"b":null}}}`},
-			{`{"o":"x"}`, `{"o":{"a":null,"p":{"b":null}}} {"o":"x"}`},
+			{`{"o":[]}`, `{"o":{"a":null,"p":{"b":null}}} {"o":[]}`},
 		},
 		"a string that spells a number or boolean": {
 			{`{"n":200,"b":true,"f":0.5}`, `{"n":200,"b":true,"f":0.5}`},
-			{`{"n":"200","b":"false","f":"-1e2"}`, `{"n":200,"b":false,"f":-100}`},
-			{`{"n":"007","b":1,"f":"NaN"}`, `{"n":null,"b":null,"f":null} {"n":"007","b":1,"f":"NaN"}`},
-			{`{"n":"","b":"","f":"1 "}`, `{"n":null,"b":null,"f":null} {"n":"","b":"","f":"1 "}`},
+			{`{"n":"200","b":"false","f":"-100"}`, `{"n":200,"b":false,"f":-100}`},
+			{`{"n":"0.25"}`, `n to double: {"n":0.25,"b":null,"f":null}`},
+			{`{"n":"01067","b":1,"f":"1.10"}`, `n to text, b to text and f to text: {"n":"01067","b":"1","f":"1.10"}`},
 		},
 		"text takes every scalar": {
 			{`{"s":"x"}`, `{"s":"x"}`},
@@ -59,23 +80,45 @@ func TestPlainJSONGainsColumns(t *testing.T) {
 			{`{"s":"\ud83d\ude00 \\ud83d"}`, `{"s":"😀 \\ud83d"}`},
 			{`{"s":"cut \ud83d"}`, `{"s":"cut �"} {"s":"cut \ud83d"}`},
 			{`{"s":null}`, `{"s":null}`},
-			{`{"s":{"a":[1]}}`, `{"s":null} {"s":{"a":[1]}}`},
+			{`{"s":{"a":[1]}}`, `misfit s`},
 		},
 		"fractions after whole numbers": {
 			{`{"ms":12,"l":[1]}`, `{"ms":12,"l":[1]}`},
-			{`{"ms":12.5,"l":[1.5]}`, `{"ms":null,"l":[null],"ms_2":12.5} {"l.0":1.5}`},
-			{`{"ms":13.0}`, `{"ms":13,"l":null,"ms_2":null}`},
-			{`{"l":[],"ms":"0.25"}`, `{"ms":null,"l":[],"ms_2":0.25}`},
-			{`{"l":[],"ms":"slow"}`, `{"ms":null,"l":[],"ms_2":null} {"ms":"slow"}`},
+			{`{"ms":13.0,"l":[1,1.5]}`, `ms to double and l to double: {"ms":13,"l":[1,1.5]}`},
+			{`{"ms":14}`, `{"ms":14,"l":null}`},
+			{`{"l":[],"ms":"slow"}`, `ms to text: {"ms":"slow","l":[]}`},
+		},
+		"nested members widen": {
+			{`{"o":{"l":[{"log.level":1}]}}`, `{"o":{"l":[{"log_level":1}]}}`},
+			{`{"o":{"l":[{"log.level":"x"}]}}`, `o.l.log_level to text: {"o":{"l":[{"log_level":"x"}]}}`},
+			{`{"o":{"l":[{"log.level":{}}]}}`, `misfit o.l.log.level`},
+			{`{"o":{"l":[1]}}`, `misfit o.l`},
+			{`{"o":1}`, `misfit o`},
 		},
 		"no digit is lost": {
 			{`{"n":1,"f":0.5,"big":18446744073709551615}`, `{"n":1,"f":0.5,"big":"18446744073709551615"}`},
-			{`{"n":18446744073709551615,"f":9007199254740993}`, `{"n":null,"f":9.007199254740992e+15,"big":null} {"n":18446744073709551615,"f":9007199254740993}`},
+			{`{"n":9007199254740993,"f":9007199254740992}`, `{"n":9007199254740993,"f":9.007199254740992e+15,"big":null}`},
+			{`{"f":0.12345678901234567890123}`, `{"n":null,"f":0.12345678901234568,"big":null} {"f":0.12345678901234567890123}`},
+			{`{"n":18446744073709551615,"f":9007199254740993}`, `n to text and f to text: {"n":"18446744073709551615","f":"9007199254740993","big":null}`},
+		},
+		"first types come from the whole batch": {
+			{lines(`{"a":1,"b":9007199254740993,"c":true}`, `{"a":10.0,"b":0.5,"c":1}`), lines(`{"a":1,"b":"9007199254740993","c":"true"}`, `{"a":10,"b":"0.5","c":"1"}`)},
+		},
+		"one widening covers the batch": {
+			{`{"a":1,"b":1}`, `{"a":1,"b":1}`},
+			{lines(`{"a":2}`, `{"a":1.5}`, `{"a":"x","b":0.5}`), lines(`{"a":2,"b":null}`, `a to text and b to double: {"a":"1.5","b":null}`, `{"a":"x","b":0.5}`)},
+		},
+		"a misfit changes nothing": {
+			{`{"a":1,"b":1}`, `{"a":1,"b":1}`},
+			{lines(`{"a":"x","new":1,"b":{}}`, `{"a":1.5,"c":1}`, `{"c":"x","d":1,"a":[]}`), lines(`misfit b`, `a to double: {"a":1.5,"b":null,"c":1}`, `misfit a`)},
+		},
+		"a list of several shapes": {
+			{`{"args":["GET",{"id":1}]}`, `{"args":"['GET',{'id':1}]"}`},
 		},
 		"times": {
 			{`{"t":"2024-03-05T11:00:00.5+01:00","local":"2024-03-05T10:00:00"}`, `{"t":"2024-03-05T10:00:00.5Z","local":"2024-03-05T10:00:00"}`},
 			{`{"t":"2024-03-05T10:00:00.123456789Z"}`, `{"t":"2024-03-05T10:00:00.123456Z","local":null} {"t":"2024-03-05T10:00:00.123456789Z"}`},
-			{`{"t":1709632800}`, `{"t":null,"local":null} {"t":1709632800}`},
+			{`{"t":1709632800}`, `t to text: {"t":"1709632800","local":null}`},
 		},
 		"names": {
 			{`{"@timestamp":1,"log.level":2,"Day":3,"a":4,"A":5,"9":6,"":7}`, `{"timestamp":1,"log_level":2,"Day_2":3,"a":4,"A_2":5,"_9":6} {"":7}`},
@@ -83,7 +126,9 @@ func TestPlainJSONGainsColumns(t *testing.T) {
 		"what has no type or place": {
 			{`{"a":1,"l":[],"o":{}}`, `{"a":1} {"l":[],"o":{}}`},
 			{`{"a":1,"a":2}`, `{"a":2} {"a":1}`},
-			{`[1]`, `{"a":null} {"value":[1]}`},
+			{`{"a":1,"a":null}`, `{"a":1}`},
+			{`{"o":{"x":1},"o":{"y":1}}`, `field o: it is repeated, and one row cannot hold both objects or lists: correct the record`},
+			{`[1]`, `{"a":null,"o":{"x":null,"y":null}} {"@body":[1]}`},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -158,7 +203,12 @@ func FuzzAnyTwoJSONValuesShareATable(f *testing.F) {
 			if text = strings.TrimSpace(strings.ToValidUTF8(text, "?")); !json.Valid([]byte(text)) {
 				return
 			}
-			row := s.landPlain(plainRecord("", text))
+			row, err := s.plainRow(plainRecord("", text), nil)
+			if errors.Is(err, errNoPlace) {
+				t.Fatalf("%s: %v", text, err)
+			} else if err != nil {
+				return
+			}
 			columns, err := parquet.ParseStrictSchema(row.Columns.Avro)
 			if err == nil {
 				err = new(parquet.Checker).Check(columns, row.Data)
@@ -170,15 +220,12 @@ func FuzzAnyTwoJSONValuesShareATable(f *testing.F) {
 	})
 }
 
-func TestASecondColumnIsAnnouncedOnce(t *testing.T) {
-	var told []string
-	options := plainOptions
-	options.OnFractions = func(member string) { told = append(told, member) }
-	s := newSink(t, options)
-	for _, text := range []string{`{"ms":1}`, `{"ms":1.5}`, `{"ms":2.5,"more":0.5}`} {
-		s.landPlain(plainRecord("", text))
-	}
-	if !slices.Equal(told, []string{"ms"}) {
-		t.Errorf("told of %q, want ms", told)
+func TestAStringThatWouldPrintOtherwiseMakesText(t *testing.T) {
+	for _, first := range []string{"1", "0.5", "true"} {
+		for _, text := range []string{`"1.10"`, `"01067"`, `"1e5"`, `"-0"`, `"1.0"`, `"+1"`, `"1 "`, `""`, `"NaN"`, `"True"`, `1e999`, `1e-999`} {
+			s := newSink(t, plainOptions)
+			s.landPlain(plainRecord("", `{"v":`+first+`}`))
+			s.mustLandPlain(`{"v":`+text+`}`, `v to text: {"v":"`+strings.Trim(text, `"`)+`"}`)
+		}
 	}
 }

@@ -13,24 +13,17 @@ func TestOnlyAStrictTableKeepsToWhatSparkReads(t *testing.T) {
 	}{
 		"a long becomes a double": {
 			{landing{avroV(`"long"`), `{"v":1}`, `{"v":1}`}, `{"v":1}`},
-			{landing{avroV(`"double"`), `{"v":1.5}`, `{"v":1.5}`}, `{"v":null,"v_2":1.5}`},
-			{landing{avroV(`"long"`), `{"v":2}`, `{"v":2}`}, `{"v":2,"v_2":null}`},
+			{landing{avroV(`"double"`), `{"v":1.5}`, `v to double: {"v":1.5}`}, `v to double: {"v":1.5}`},
+			{landing{avroV(`["double",` + millis + `]`), `{"v":2.5}`, `{"v":2.5}`}, `{"v":2.5}`},
 		},
-		"a long becomes a double, then a union": {
-			{landing{jsonV(`{"type":"integer"}`), `{"v":1}`, `{"v":1}`}, `{"v":1}`},
-			{landing{jsonV(`{"type":"number"}`), `{"v":1.5}`, `{"v":1.5}`}, `{"v":null,"v_2":1.5}`},
-			{landing{jsonV(`{"oneOf":[{"type":"number"},{"type":"string"}]}`), `{"v":2.5}`, `{"v":2.5}`}, `{"v":null,"v_2":2.5}`},
-			{landing{jsonV(`{"type":["number","string"]}`), `{"v":2.5}`, `{"v":2.5}`}, `{"v":null,"v_2":2.5}`},
-			{landing{jsonV(`{"type":"number"}`), `{"v":3.5}`, `{"v":3.5}`}, `{"v":null,"v_2":3.5}`},
+		"milliseconds become the microseconds that strict files have already": {
+			{landing{avroV(millis), `{"v":0}`, `{"v":"1970-01-01T00:00:00Z"}`}, `{"v":"1970-01-01T00:00:00Z"}`},
+			{landing{avroV(strings.Replace(millis, "millis", "micros", 1)), `{"v":1}`, `v to timestamp-micros: {"v":"1970-01-01T00:00:00.000001Z"}`}, `{"v":"1970-01-01T00:00:00.000001Z"}`},
 		},
-		"a long becomes a double, then a union with a time": {
-			{landing{avroV(`"long"`), `{"v":1}`, `{"v":1}`}, `{"v":1}`},
-			{landing{avroV(`"double"`), `{"v":1.5}`, `{"v":1.5}`}, `{"v":null,"v_2":1.5}`},
-			{landing{avroV(`["double",` + millis + `]`), `{"v":2.5}`, `{"v":2.5}`}, `{"v":null,"v_2":2.5}`},
-		},
-		"an int becomes a double": {
-			{landing{avroV(`"int"`), `{"v":1}`, `{"v":1}`}, `{"v":1}`},
-			{landing{avroV(`"double"`), `{"v":1.5}`, `{"v":1.5}`}, `{"v":1.5}`},
+		"a time of day becomes the text that strict files have already": {
+			{landing{avroV(`{"type":"int","logicalType":"time-millis"}`), `{"v":1}`, `{"v":1}`}, `{"v":1}`},
+			{landing{avroV(`"boolean"`), `{"v":true}`, `v to text: {"v":"true"}`}, `{"v":"true"}`},
+			{landing{avroV(`{"type":"int","logicalType":"time-millis"}`), `{"v":1}`, `{"v":"00:00:00.001000"}`}, `{"v":"00:00:00.001000"}`},
 		},
 		"a time becomes its count": {
 			{landing{avroV(millis), `{"v":1}`, `{"v":"1970-01-01T00:00:00.001Z"}`}, `{"v":"1970-01-01T00:00:00.001Z"}`},

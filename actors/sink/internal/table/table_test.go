@@ -21,6 +21,10 @@ func avro(fields string) schema.Definition {
 
 func avroV(typ string) schema.Definition { return avro(`{"name":"v","type":` + typ + `}`) }
 
+func decimalOf(precision, scale int) string {
+	return fmt.Sprintf(`{"type":"bytes","logicalType":"decimal","precision":%d,"scale":%d}`, precision, scale)
+}
+
 func proto(body string) schema.Definition {
 	return schema.Definition{Type: schema.Protobuf, Text: `syntax = "proto3"; import "google/protobuf/timestamp.proto"; message M {` + body + `}`}
 }
@@ -53,10 +57,12 @@ type sink struct {
 	options Options
 	state   map[string][]byte
 	ids     map[string]int
+	// widened has what the last record has widened, as Widening.Describe says it.
+	widened string
 }
 
 func newSink(t testing.TB, o Options) *sink {
-	return &sink{t, o, map[string][]byte{}, map[string]int{}}
+	return &sink{TB: t, options: o, state: map[string][]byte{}, ids: map[string]int{}}
 }
 
 func (s *sink) run(work func(*Set)) {
@@ -79,14 +85,45 @@ func (s *sink) run(work func(*Set)) {
 	}
 }
 
-// land returns the row as JSON, followed by what is unmapped.
+// accepting makes a row, and accepts each Widening on the way.
+func (s *sink) accepting(makeRow func(*Set) (Row, error)) (row Row, err error) {
+	s.Helper()
+	var widened []string
+	s.run(func(set *Set) {
+		for {
+			row, err = makeRow(set)
+			w, ok := errors.AsType[*Widening](err)
+			if !ok {
+				return
+			}
+			if _, err := set.Accept(w); err != nil || len(widened) > 3 {
+				s.Fatalf("accept %+v after %q: %v", w, widened, err)
+			}
+			widened = append(widened, w.Describe(nil))
+		}
+	})
+	s.widened = strings.Join(widened, ", then ")
+	return row, err
+}
+
+// land returns what outcome does.
 func (s *sink) land(r Record) (text string, err error) {
 	s.Helper()
-	var row Row
-	if s.run(func(set *Set) { row, err = set.Row(nil, r) }); err != nil {
-		return "", err
+	return s.outcome(s.accepting(func(set *Set) (Row, error) { return set.Row(nil, r) }))
+}
+
+// outcome returns what was widened, the row as JSON, and what is unmapped; or the field of a Misfit.
+func (s *sink) outcome(row Row, err error) (text string, _ error) {
+	s.Helper()
+	if m, ok := errors.AsType[*Misfit](err); ok {
+		text, err = "misfit "+m.Field, nil
+	} else if err == nil {
+		text, err = s.print(row)
 	}
-	return s.print(row)
+	if s.widened != "" {
+		text = s.widened + ": " + text
+	}
+	return text, err
 }
 
 func (s *sink) print(row Row) (string, error) {
@@ -126,11 +163,13 @@ var histories = map[string][]landing{
 	"a union gains a record": {
 		{avroV(`["null",` + card + `]`), `{"v":{"n":7}}`, `{"v":{"n":7}}`},
 		{avroV(`[` + bank + `,"null",` + card + `]`), `{"v":{"Card":{"n":7}}}`, `{"v":{"n":7}}`},
-		{avroV(`[` + bank + `,"null",` + card + `]`), `{"v":{"Bank":{"n":7}}}`, `{"v":null} {"v":{"Bank":{"n":7}}}`},
+		{avroV(`[` + bank + `,"null",` + card + `]`), `{"v":{"Bank":{"n":7}}}`, `{"v":{"n":7}} {"v":{"Bank":{"n":7}}}`},
 	},
 	"the items of a list become a union": {
 		{avroV(`{"type":"array","items":"int"}`), `{"v":[1]}`, `{"v":[1]}`},
-		{avroV(`{"type":"array","items":["int","long","string"]}`), `{"v":[1,{"long":2},"x"]}`, `{"v":[1,2,null]} {"v.2":"x"}`},
+		{avroV(`{"type":"array","items":["int","long","string"]}`), `{"v":[1,{"long":2}]}`, `{"v":[1,2]}`},
+		{avroV(`{"type":"array","items":["int","long","string"]}`), `{"v":[{"long":4294967296}]}`, `v to long: {"v":[4294967296]}`},
+		{avroV(`{"type":"array","items":["int","long","string"]}`), `{"v":[1,{"long":2},"x"]}`, `v to text: {"v":["1","2","x"]}`},
 	},
 	"a union in JSON keeps its spelling": {
 		{avroV(`["int","string",` + card + `]`), `{"v":5}`, `{"v":"5"}`},
@@ -146,16 +185,53 @@ var histories = map[string][]landing{
 	},
 	"numbers are promoted": {
 		{avroV(`"int"`), `{"v":1}`, `{"v":1}`},
-		{avroV(`"long"`), `{"v":4294967296}`, `{"v":4294967296}`},
-		{avroV(`"float"`), `{"v":1.5}`, `{"v":1.5}`},
-		{avroV(`"long"`), `{"v":9007199254740993}`, `{"v":9.007199254740992e+15} {"v":9007199254740993}`},
+		{avroV(`"long"`), `{"v":4294967296}`, `v to long: {"v":4294967296}`},
+		{avroV(`"float"`), `{"v":1.5}`, `v to double: {"v":1.5}`},
+		{avroV(`"long"`), `{"v":9007199254740992}`, `{"v":9.007199254740992e+15}`},
+		{avroV(`"long"`), `{"v":9007199254740993}`, `v to text: {"v":"9007199254740993"}`},
+		{avroV(`"double"`), `{"v":20}`, `{"v":"20"}`},
+		{avroV(`"float"`), `{"v":0.1}`, `{"v":"0.10000000149011612"}`}, // as those that were doubles first
 	},
 	"a decimal gets wider": {
 		{avroV(`{"type":"bytes","logicalType":"decimal","precision":4,"scale":1}`), `{"v":-999.9}`, `{"v":-999.9}`},
-		{avroV(`{"type":"bytes","logicalType":"decimal","precision":4,"scale":3}`), `{"v":0.001}`, `{"v":0.001}`},
+		{avroV(`{"type":"bytes","logicalType":"decimal","precision":4,"scale":3}`), `{"v":0.001}`, `v to decimal(6,3): {"v":0.001}`},
 		{avroV(`{"type":"bytes","logicalType":"decimal","precision":4,"scale":1}`), `{"v":-999.9}`, `{"v":-999.900}`},
-		{avroV(`"double"`), `{"v":0.125}`, `{"v":0.125}`},
-		{avroV(`"double"`), `{"v":0.1}`, `{"v":0.100} {"v":0.1}`},
+		{avroV(`"int"`), `{"v":7}`, `v to decimal(13,3): {"v":7.000}`},
+		{avroV(`"string"`), `{"v":"x"}`, `v to text: {"v":"x"}`},
+		{avroV(decimalOf(4, 1)), `{"v":-999.9}`, `{"v":"-999.900"}`},
+	},
+	"a decimal becomes a double": {
+		{avroV(decimalOf(30, 20)), `{"v":0.1}`, `{"v":0.10000000000000000000}`},
+		{avroV(`"double"`), `{"v":0.125}`, `v to double: {"v":0.125}`},
+		{avroV(decimalOf(30, 20)), `{"v":0.1}`, `{"v":0.1}`},
+		{avroV(decimalOf(30, 20)), `{"v":0.10000000000000000001}`, `v to text: {"v":"0.10000000000000000001"}`},
+	},
+	"decimals outgrow 38 digits": {
+		{avroV(decimalOf(38, 0)), `{"v":1}`, `{"v":1}`},
+		{avroV(decimalOf(38, 2)), `{"v":1.25}`, `v to decimal(38,2): {"v":1.25}`},
+		{avroV(decimalOf(38, 0)), `{"v":1e37}`, `v to text: {"v":"10000000000000000000000000000000000000"}`},
+	},
+	"a date becomes a timestamp, which loses its zone": {
+		{avroV(`{"type":"int","logicalType":"date"}`), `{"v":1}`, `{"v":"1970-01-02"}`},
+		{avroV(`{"type":"long","logicalType":"timestamp-millis"}`), `{"v":1}`, `v to timestamp-micros: {"v":"1970-01-01T00:00:00.001Z"}`},
+		{avroV(`{"type":"int","logicalType":"date"}`), `{"v":1}`, `{"v":"1970-01-02T00:00:00Z"}`},
+		{avroV(`{"type":"long","logicalType":"local-timestamp-millis"}`), `{"v":0}`, `v to text: {"v":"1970-01-01T00:00:00"}`},
+	},
+	"a boolean becomes a number": {
+		{avroV(`"boolean"`), `{"v":true}`, `{"v":true}`},
+		{avroV(`"int"`), `{"v":1}`, `v to text: {"v":"1"}`},
+		{avroV(`"boolean"`), `{"v":true}`, `{"v":"true"}`},
+	},
+	"a fixed changes its size, and becomes a number": {
+		{avroV(`{"type":"fixed","name":"F","size":1}`), `{"v":"eA=="}`, `{"v":"eA=="}`},
+		{avroV(`{"type":"fixed","name":"F","size":2}`), `{"v":"eHg="}`, `v to bytes: {"v":"eHg="}`},
+		{avroV(`"int"`), `{"v":1}`, `v to text: {"v":"1"}`},
+		{avroV(`"bytes"`), `{"v":"eA=="}`, `{"v":"eA=="}`},
+	},
+	"a record that does not fit widens nothing": {
+		{avro(`{"name":"a","type":"int"},{"name":"v","type":"int"}`), `{"a":1,"v":1}`, `{"a":1,"v":1}`},
+		{avro(`{"name":"a","type":"string"},{"name":"v","type":["null",` + card + `]}`), `{"a":"x","v":{"n":1}}`, `misfit v`},
+		{avro(`{"name":"a","type":"string"},{"name":"v","type":["null",` + card + `]}`), `{"a":"x"}`, `a to text: {"a":"x","v":null}`},
 	},
 	"a number becomes a time, which gets finer": {
 		{avroV(`"long"`), `{"v":1}`, `{"v":1}`},
@@ -166,12 +242,12 @@ var histories = map[string][]landing{
 	"two paths are the same": {{jsonV(`{"properties":{"a":{}}}`), `{"v":{"x":2},"v.x":3}`, `{"v":{"a":null}} {"v.x":3,"v.x_2":2}`}},
 	"a union loses its first type": {
 		{avroV(`"int"`), `{"v":1}`, `{"v":1}`},
-		{avroV(`["int","string"]`), `{"v":"x"}`, `{"v":null} {"v":"x"}`},
-		{avroV(`"string"`), `{"v":"x"}`, `{"v":null} {"v":"x"}`},
+		{avroV(`["int","string"]`), `{"v":"x"}`, `v to text: {"v":"x"}`},
+		{avroV(`"string"`), `{"v":"x"}`, `{"v":"x"}`},
 	},
 	"a decimal is read as a string": {
 		{avroV(`{"type":"bytes","logicalType":"decimal","precision":4}`), `{"v":1}`, `{"v":1}`},
-		{avroV(`["string"]`), `{"v":"x"}`, `{"v":null} {"v":"x"}`},
+		{avroV(`["string"]`), `{"v":"x"}`, `v to text: {"v":"x"}`},
 	},
 	"a decimal in JSON becomes bytes, and then a string": {
 		{avroV(`{"type":"bytes","logicalType":"decimal","precision":45}`), `{"v":1}`, `{"v":"1"}`},
@@ -187,14 +263,16 @@ var histories = map[string][]landing{
 	},
 	"a time gets finer": {
 		{avroV(`{"type":"long","logicalType":"timestamp-millis"}`), `{"v":1}`, `{"v":"1970-01-01T00:00:00.001Z"}`},
-		{avroV(`{"type":"long","logicalType":"timestamp-micros"}`), `{"v":1001}`, `{"v":"1970-01-01T00:00:00.001Z"} {"v":"1970-01-01T00:00:00.001001Z"}`},
+		{avroV(`{"type":"long","logicalType":"timestamp-micros"}`), `{"v":1001}`, `v to timestamp-micros: {"v":"1970-01-01T00:00:00.001001Z"}`},
+		{avroV(`"long"`), `{"v":2}`, `{"v":"1970-01-01T00:00:00.002Z"}`},
+		{avroV(`{"type":"long","logicalType":"timestamp-nanos"}`), `{"v":1001}`, `{"v":"1970-01-01T00:00:00.000001Z"} {"v":"1970-01-01T00:00:00.000001001Z"}`},
 	},
 	"a string becomes bytes, and then something else": {
 		{avroV(`"string"`), `{"v":"x"}`, `{"v":"x"}`},
 		{avroV(`"bytes"`), `{"v":"eA=="}`, `{"v":"x"}`},
-		{avroV(`"bytes"`), `{"v":"/w=="}`, `{"v":null} {"v":"/w=="}`},
-		{avroV(card), `{"v":{"n":1}}`, `{"v":null,"v_2":{"n":1}}`},
-		{avro(`{"name":"V","type":"string"}`), `{"V":"x"}`, `{"v":null,"v_2":null,"V_3":"x"}`},
+		{avroV(`"bytes"`), `{"v":"/w=="}`, `{"v":"/w=="} {"v":"/w=="}`},
+		{avroV(card), `{"v":{"n":1}}`, `misfit v`},
+		{avro(`{"name":"V","type":"string"}`), `{"V":"x"}`, `{"v":null,"V_2":"x"}`},
 	},
 	"a field is renamed by an alias, and its name is used again": {
 		{avro(`{"name":"a","type":"int"},{"name":"r","type":["null","R"]}`), `{"a":1}`, `{"a":1,"r":null}`},
@@ -212,6 +290,11 @@ var histories = map[string][]landing{
 		{proto(`int32 a = 2; int32 b = 1;`), `{"a":2,"b":1}`, `{"a":1,"b":2}`},
 		{proto(`int32 a = 3;`), `{"a":3}`, `{"a":null,"b":null,"a_2":3}`},
 	},
+	"a Protobuf field gets another type under a new number": {
+		{proto(`int32 a = 1;`), `{"a":1}`, `{"a":1}`},
+		{proto(`reserved 1; double a = 2;`), `{"a":1.5}`, `a to double: {"a":1.5}`},
+		{proto(`int32 a = 1;`), `{"a":2}`, `{"a":2}`},
+	},
 	"a Protobuf enum is renamed and becomes a number": {
 		{proto(`E e = 1; enum E { A = 0; B = 1; }`), `{"e":"B"}`, `{"e":"B"}`},
 		{proto(`E e = 1; enum E { A = 0; C = 1; }`), `{"e":"C"}`, `{"e":"B"}`},
@@ -220,7 +303,8 @@ var histories = map[string][]landing{
 	"single and repeated fields swap": {
 		{proto(`string a = 1; repeated string b = 2;`), `{}`, `{"a":"","b":[]}`},
 		{proto(`repeated string a = 1; optional string b = 2;`), `{}`, `{"a":null,"b":[]}`},
-		{proto(`repeated string a = 1; string b = 2;`), `{"a":["x","y"],"b":"z"}`, `{"a":"y","b":["z"]} {"a":["x","y"]}`},
+		{proto(`repeated string a = 1; string b = 2;`), `{"a":["y"],"b":"z"}`, `{"a":"y","b":["z"]}`},
+		{proto(`repeated string a = 1; string b = 2;`), `{"a":["x","y"],"b":"z"}`, `misfit a`},
 	},
 	"nanoseconds are kept": {
 		{proto(`google.protobuf.Timestamp t = 1;`), `{"t":"2026-01-01T00:00:00.000000001Z"}`, `{"t":"2026-01-01T00:00:00Z"} {"t":"2026-01-01T00:00:00.000000001Z"}`},
@@ -232,26 +316,36 @@ var histories = map[string][]landing{
 	"a JSON property gets more types, and is removed": {
 		{jsonV(`{"enum":["NO"]}`), `{"v":"NO"}`, `{"v":"NO"}`},
 		{jsonV(`{"type":["string","object"]}`), `{"v":"NO"}`, `{"v":"NO"}`},
-		{jsonV(`{"type":["string","object"]}`), `{"v":{ "string": "a b" }}`, `{"v":null} {"v":{"string":"a b"}}`},
+		{jsonV(`{"type":["string","object"]}`), `{"v":{ "string": "a b" }}`, `misfit v`},
 		{jsonSchema(`{}`), `{"v":"NO","w":1}`, `{"v":"NO"} {"w":1}`},
-		{jsonSchema(`{}`), `7`, `{"v":null} {"value":7}`},
+		{jsonSchema(`{}`), `7`, `{"v":null} {"@body":7}`},
 	},
 	"JSON numbers keep their digits": {
-		{jsonV(`{"type":"integer"}`), `{"v":18446744073709551616}`, `{"v":null} {"v":18446744073709551616}`},
-		{jsonV(`{"type":"number"}`), `{"v":0.30000000000000004}`, `{"v":0.30000000000000004}`},
-		{jsonV(`{"type":"integer"}`), `{"v":39945030397099810}`, `{"v":3.994503039709981e+16} {"v":39945030397099810}`},
+		{jsonV(`{"type":"integer"}`), `{"v":39945030397099810}`, `{"v":39945030397099810}`},
+		{jsonV(`{"type":"number"}`), `{"v":0.30000000000000004}`, `v to double: {"v":0.30000000000000004}`},
 		{jsonV(`{"type":"number"}`), `{"v":0.12345678901234567890123}`, `{"v":0.12345678901234568} {"v":0.12345678901234567890123}`},
+		{jsonV(`{"type":"integer"}`), `{"v":39945030397099810}`, `v to text: {"v":"39945030397099810"}`},
+		{jsonV(`{"type":"number"}`), `{"v":20.0}`, `{"v":"20"}`},
+	},
+	"a JSON integer has more than 64 bits": {
+		{jsonV(`{"type":"integer"}`), `{"v":18446744073709551616}`, `v to text: {"v":"18446744073709551616"}`},
+	},
+	"a JSON member that is no longer declared changes its type": {
+		{jsonV(`{"type":"integer"}`), `{"v":1}`, `{"v":1}`},
+		{jsonSchema(`{}`), `{"v":1.5}`, `v to double: {"v":1.5}`},
+		{jsonSchema(`{}`), `{"v":[1]}`, `misfit v`},
+		{jsonSchema(`{}`), `{"v":"1.10"}`, `v to text: {"v":"1.10"}`},
 	},
 	"a time of day loses its logical type": {
 		{avroV(`{"type":"int","logicalType":"time-millis"}`), `{"v":1}`, `{"v":1}`},
 		{avroV(`"int"`), `{"v":2}`, `{"v":2}`},
-		{avroV(`"int"`), `{"v":-1}`, `{"v":null} {"v":-1}`},
+		{avroV(`"int"`), `{"v":-1}`, `v to text: {"v":"-1"}`},
 	},
 	"a timestamp loses its logical type": {
 		{avroV(`{"type":"long","logicalType":"timestamp-millis"}`), `{"v":0}`, `{"v":"1970-01-01T00:00:00Z"}`},
-		{avroV(`"long"`), `{"v":9000000000000000000}`, `{"v":null} {"v":9000000000000000000}`},
 		{avroV(`["long","int"]`), `{"v":0}`, `{"v":"1970-01-01T00:00:00Z"}`},
 		{avroV(`["long","bytes"]`), `{"v":0}`, `{"v":"1970-01-01T00:00:00Z"}`},
+		{avroV(`"long"`), `{"v":9000000000000000000}`, `v to text: {"v":"9000000000000000000"}`},
 	},
 	"a message has only extensions": {
 		{schema.Definition{Type: schema.Protobuf, Text: `message M { extensions 10 to 20; } extend M { optional int32 x = 10; }`}, `{"[x]":1}`, `{"x":1}`},
@@ -262,19 +356,19 @@ var histories = map[string][]landing{
 	},
 	"a JSON number may also be a string": {
 		{jsonV(`{"type":"number"}`), `{"v":1}`, `{"v":1}`},
-		{jsonV(`{"type":["number","string"]}`), `{"v":"NaN"}`, `{"v":null} {"v":"NaN"}`},
+		{jsonV(`{"type":["number","string"]}`), `{"v":"NaN"}`, `v to text: {"v":"NaN"}`},
 	},
 	"an object among other JSON types gains properties": {
 		{jsonV(`{"properties":{"a":{"type":"integer"}}}`), `{"v":{"a":1}}`, `{"v":{"a":1}}`},
 		{jsonV(`{"type":["object","string"],"properties":{"b":{"type":"integer"}}}`), `{"v":{"b":2}}`, `{"v":{"a":null,"b":2}}`},
 		{jsonV(`{"anyOf":[{"type":"string"},{"properties":{"c":{"type":"integer"}}}]}`), `{"v":{"c":3}}`, `{"v":{"a":null,"b":null,"c":3}}`},
-		{jsonV(`{"anyOf":[{"type":"string"},{"properties":{"c":{"type":"integer"}}}]}`), `{"v":"x"}`, `{"v":null} {"v":"x"}`},
+		{jsonV(`{"anyOf":[{"type":"string"},{"properties":{"c":{"type":"integer"}}}]}`), `{"v":"x"}`, `misfit v`},
 	},
 	"allOf has columns": {{allOf, `{"a":1,"day":"x"}`, `{"a":1,"day_2":"x"}`}},
 	"date-time is a timestamp": {
 		{jsonV(`{"type":"string","format":"date-time"}`), `{"v":"2026-01-01T01:00:00+01:00"}`, `{"v":"2026-01-01T00:00:00Z"}`},
-		{jsonV(`{"type":"string"}`), `{"v":"soon"}`, `{"v":null} {"v":"soon"}`},
-		{jsonV(`{}`), `{"v":5}`, `{"v":null} {"v":5}`},
+		{jsonV(`{"type":"string"}`), `{"v":"soon"}`, `v to text: {"v":"soon"}`},
+		{jsonV(`{}`), `{"v":5}`, `{"v":"5"}`},
 	},
 }
 
@@ -339,7 +433,7 @@ func TestAnUnrelatedMessageOfTheSameNameIsNoRename(t *testing.T) {
 
 func TestOnlyUnknownMembersAreRejectedOrIgnored(t *testing.T) {
 	r := Record{Value: valueOf(t, jsonV(`{"properties":{"a":{"type":"integer"}}}`), `{"v":{"a":1e30,"x":2}}`)}
-	newSink(t, Options{IgnoreUnknown: true}).mustLand(r, `{"v":{"a":null}} {"v.a":1e30}`)
+	newSink(t, Options{IgnoreUnknown: true}).mustLand(r, `v.a to text: {"v":{"a":"1e30"}}`)
 	if row, err := newSink(t, Options{RejectUnknown: true}).land(r); fmt.Sprint(err) != `field v: the schema has no field "x"` {
 		t.Errorf("the row is %s (%v), want a refusal of x", row, err)
 	}
