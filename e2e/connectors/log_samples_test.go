@@ -108,15 +108,14 @@ func ecsSample(rnd *rand.Rand, n int, at time.Time) (string, []fields) {
 	}
 	response := fields{"status_code": status}
 	entry := fields{"@timestamp": at.Format(time.RFC3339Nano), "log.level": level, "ecs.version": "8.11", "http": fields{"response": response}}
-	row := fields{"timestamp": timestamp(at), "log_level": level, "ecs_version": "8.11", "http": fields{"response": fields{"status_code": status}}}
 	switch odd := rnd.IntN(50); {
-	case n < 600:
-	case odd == 0:
+	case n >= 600 && odd == 0:
 		response["status_code"] = fmt.Sprint(status)
-	case odd == 1:
+	case n == 900, n > 900 && odd == 1: // which makes text of the column, also in the earlier files
 		response["status_code"] = "timeout"
-		row["http"], row["_unknown"] = fields{"response": fields{}}, `{"http.response.status_code":"timeout"}`
 	}
+	code := fmt.Sprint(response["status_code"])
+	row := fields{"timestamp": timestamp(at), "log_level": level, "ecs_version": "8.11", "http": fields{"response": fields{"status_code": code}}}
 	for name, value := range shared {
 		entry[name], row[name] = value, value
 	}

@@ -124,6 +124,6 @@ func TestAnAddedColumnYieldsToAMemberThatHasItsName(t *testing.T) {
 func TestPlainJSONMayBeginWithoutAColumn(t *testing.T) {
 	for _, settings := range []map[string]string{{}, {"tombstones": "row", "recordColumns": "key"}} {
 		file := landed(t, begunParquet(t, api.Env{}, settings), slabOfRecords(t, []byte(`{"a":null}`), []byte(`7`)))
-		mustHaveColumns(t, file, map[string]string{"_unknown": `|{"value":7}`})
+		mustHaveColumns(t, file, map[string]string{"_unknown": `|{"@body":7}`})
 	}
 }

@@ -96,7 +96,7 @@ func (e *evolver) adopt(c *column, types []*datum.Type) {
 
 // byText returns the step from t to a Given column of another shape, such as from a record to a map.
 func (b resolver) byText(c *column, t *datum.Type) step {
-	to := jsonResolver{b.matcher, map[*datum.Type]*column{}}.typeOf(c, datum.Any).Branches[1] // a Given column is nullable
+	to := jsonResolver{b.matcher, map[*datum.Type]misfit{}}.typeOf(c, datum.Any).Branches[1] // a Given column is nullable
 	return orMisfit(c, t, func(_ *rowState, dst, data []byte) ([]byte, datum.Fit) {
 		return datum.ConvertByText(dst, datum.Value{Type: t, Data: data}, to)
 	})

@@ -18,7 +18,7 @@ type need struct {
 // misfit is a value of a typed record that its column does not hold as it is.
 type misfit struct {
 	column *column
-	typ    *datum.Type // nil for JSON that needs none to be read
+	typ    *datum.Type // as its schema says
 	json   []byte      // nil for a datum
 }
 
@@ -42,7 +42,7 @@ func (s *Set) needsOf(p *plan, misfits []misfit) ([]need, error) {
 func (s *Set) widerForMisfit(p *plan, m misfit) (to widen.Type, reason string) {
 	c := m.column
 	shape := shapeOfJSON(m.json)
-	if m.json == nil {
+	if m.json == nil || m.typ.Form == datum.VariableDecimal {
 		shape = shapeOfType(m.typ)
 	}
 	switch {
@@ -50,7 +50,7 @@ func (s *Set) widerForMisfit(p *plan, m misfit) (to widen.Type, reason string) {
 		return to, c.notOurs()
 	case !c.isScalar() || shape != scalarShape:
 		return to, c.otherShape(shape, "give the field a new name in its schema, or send such records to another table")
-	case m.typ != nil && m.typ != stringType:
+	case m.typ.IsScalar():
 		to = p.matcher.wider(c, m.typ)
 	case m.json[0] == '"':
 		to = widen.Text

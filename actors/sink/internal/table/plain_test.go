@@ -72,7 +72,7 @@ func TestPlainJSONGainsColumns(t *testing.T) {
 			{`{"n":200,"b":true,"f":0.5}`, `{"n":200,"b":true,"f":0.5}`},
 			{`{"n":"200","b":"false","f":"-100"}`, `{"n":200,"b":false,"f":-100}`},
 			{`{"n":"0.25"}`, `n to double: {"n":0.25,"b":null,"f":null}`},
-			{`{"n":"01067","b":1,"f":"1.10"}`, `n to text, b to text and f to text: {"n":"01067","b":"1","f":"1.10"}`},
+			{`{"n":"01067","b":1,"f":"1.10"}`, `n to text, b to text, f to text: {"n":"01067","b":"1","f":"1.10"}`},
 		},
 		"text takes every scalar": {
 			{`{"s":"x"}`, `{"s":"x"}`},
@@ -84,7 +84,7 @@ func TestPlainJSONGainsColumns(t *testing.T) {
 		},
 		"fractions after whole numbers": {
 			{`{"ms":12,"l":[1]}`, `{"ms":12,"l":[1]}`},
-			{`{"ms":13.0,"l":[1,1.5]}`, `ms to double and l to double: {"ms":13,"l":[1,1.5]}`},
+			{`{"ms":13.0,"l":[1,1.5]}`, `ms to double, l to double: {"ms":13,"l":[1,1.5]}`},
 			{`{"ms":14}`, `{"ms":14,"l":null}`},
 			{`{"l":[],"ms":"slow"}`, `ms to text: {"ms":"slow","l":[]}`},
 		},
@@ -99,14 +99,14 @@ func TestPlainJSONGainsColumns(t *testing.T) {
 			{`{"n":1,"f":0.5,"big":18446744073709551615}`, `{"n":1,"f":0.5,"big":"18446744073709551615"}`},
 			{`{"n":9007199254740993,"f":9007199254740992}`, `{"n":9007199254740993,"f":9.007199254740992e+15,"big":null}`},
 			{`{"f":0.12345678901234567890123}`, `{"n":null,"f":0.12345678901234568,"big":null} {"f":0.12345678901234567890123}`},
-			{`{"n":18446744073709551615,"f":9007199254740993}`, `n to text and f to text: {"n":"18446744073709551615","f":"9007199254740993","big":null}`},
+			{`{"n":18446744073709551615,"f":9007199254740993}`, `n to text, f to text: {"n":"18446744073709551615","f":"9007199254740993","big":null}`},
 		},
 		"first types come from the whole batch": {
 			{lines(`{"a":1,"b":9007199254740993,"c":true}`, `{"a":10.0,"b":0.5,"c":1}`), lines(`{"a":1,"b":"9007199254740993","c":"true"}`, `{"a":10,"b":"0.5","c":"1"}`)},
 		},
 		"one widening covers the batch": {
 			{`{"a":1,"b":1}`, `{"a":1,"b":1}`},
-			{lines(`{"a":2}`, `{"a":1.5}`, `{"a":"x","b":0.5}`), lines(`{"a":2,"b":null}`, `a to text and b to double: {"a":"1.5","b":null}`, `{"a":"x","b":0.5}`)},
+			{lines(`{"a":2}`, `{"a":1.5}`, `{"a":"x","b":0.5}`), lines(`{"a":2,"b":null}`, `a to text, b to double: {"a":"1.5","b":null}`, `{"a":"x","b":0.5}`)},
 		},
 		"a misfit changes nothing": {
 			{`{"a":1,"b":1}`, `{"a":1,"b":1}`},

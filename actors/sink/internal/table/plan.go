@@ -17,7 +17,7 @@ type plan struct {
 	err     error       // why there is no plan
 
 	matcher matcher
-	places  map[*datum.Type]*column // of the types in json, unless it is plain
+	places  map[*datum.Type]misfit // of the types in json, unless it is plain
 	// rewrites are the wider columns that the type asks for, and that nobody has refused.
 	rewrites []need
 }

@@ -11,7 +11,7 @@ var stringType = &datum.Type{Kind: datum.String}
 // jsonResolver makes the types with which an Encoder makes rows of JSON that has a schema.
 type jsonResolver struct {
 	matcher
-	places map[*datum.Type]*column // the column of each type that it has made
+	places map[*datum.Type]misfit // for each type that it has made, the column and what the schema says
 }
 
 // typeOf returns the type for c, of JSON whose schema says t. A member that t does not declare
@@ -48,7 +48,7 @@ func (m jsonResolver) typeOf(c *column, t *datum.Type) *datum.Type {
 	case t.Clock != nil || t.Form != datum.Plain || t.Kind != c.Kind && !exactInJSON(t):
 		out.Written = t
 	}
-	m.places[out] = c
+	m.places[out] = misfit{column: c, typ: t}
 	if c.Nullable {
 		return datum.Nullable(out)
 	}

@@ -185,7 +185,9 @@ func (s *Set) typedRow(p *plan, dst []byte, v datum.Value) (row Row, err error) 
 		case v.IsJSON:
 			row, err = p.jsonRow(&s.encoder, dst, v)
 			for _, m := range s.encoder.Misfits {
-				s.state.misfits = append(s.state.misfits, misfit{p.places[m.Type], m.Type.Written, m.Data})
+				found := p.places[m.Type]
+				found.json = m.Data
+				s.state.misfits = append(s.state.misfits, found)
 			}
 		default:
 			row, err = p.datumRow(&s.state, dst, v)

@@ -118,7 +118,7 @@ func (t *table) planFor(v datum.Value, known namedTypes, e *evolver) *plan {
 	t.Numbered = t.Root.assignIDs(e.options.Path) || t.Numbered
 	p.matcher, p.rewrites = e.matcher, e.rewrites
 	if v.IsJSON {
-		p.places = map[*datum.Type]*column{}
+		p.places = map[*datum.Type]misfit{}
 		p.json = jsonResolver{e.matcher, p.places}.typeOf(t.Root, own)
 	} else {
 		p.step = resolver{e.matcher, speller{t.Spellings, map[*datum.Type]*datum.Type{}}, t.Sorted}.record(t.Root, own)

@@ -502,11 +502,12 @@ func TestAChangeEventBecomesItsRow(t *testing.T) {
 		{"field":"price","type":"bytes","name":"org.apache.kafka.connect.data.Decimal","parameters":{"scale":"2"}},
 		{"field":"n","type":"struct","name":"io.debezium.data.VariableScaleDecimal","fields":[{"field":"scale","type":"int32"},{"field":"value","type":"bytes"}]}]`
 	s := newSink(t, Options{Debezium: true, ConnectTypes: true})
-	for payload, want := range map[string]string{
-		`{"op":"u","before":{},"after":{"on":1,"price":"/w==","n":{"scale":1,"value":"BQ=="}}}`: `{"on":"1970-01-02","price":-0.01,"n":0.500000000000000000}`,
-		`{"op":"d","before":{"n":{"scale":-30,"value":"AQ=="}},"after":null}`:                   `{"on":null,"price":null,"n":null} {"n":1000000000000000000000000000000}`,
-		`{"op":"t"}`: `{"on":null,"price":null,"n":null}`,
+	for _, change := range [][2]string{
+		{`{"op":"u","before":{},"after":{"on":1,"price":"/w==","n":{"scale":1,"value":"BQ=="}}}`, `{"on":"1970-01-02","price":-0.01,"n":0.500000000000000000}`},
+		{`{"op":"d","before":{"n":{"scale":-30,"value":"AQ=="}},"after":null}`, `n to text: {"on":null,"price":null,"n":"1000000000000000000000000000000"}`},
+		{`{"op":"t"}`, `{"on":null,"price":null,"n":null}`},
 	} {
+		payload, want := change[0], change[1]
 		v, err := new(debezium.Connect).Read([]byte(`{"schema":{"type":"struct","fields":[{"field":"before",` + row + `},{"field":"after",` + row + `}]},"payload":` + payload + `}`))
 		var event debezium.Event
 		if err == nil {
