@@ -118,7 +118,7 @@ func (f *Filter) compile() error {
 	b := &f.budget
 	options := []expr.Option{
 		expr.Env(&variables{}),
-		exprtime.Date(time.Local),
+		exprtime.Date(time.Local, nil),
 		expr.Function("toJSON", func(args ...any) (any, error) { return exprjson.Encode(args[0], b.use) }, new(func(any) string)),
 		expr.Function("fromJSON", func(args ...any) (any, error) { return exprjson.Decode(args[0].(string), b.use) }, new(func(string) any)),
 	}

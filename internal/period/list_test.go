@@ -97,12 +97,10 @@ var exemptions = map[string][]string{
 	"a unit or calendar arithmetic": {
 		"actors/share duration",
 		"actors/sink/internal/escape/escape_time.go",
-		"actors/sink/internal/file timeOfBody",
+		"actors/sink/internal/typed/timefield.go",
 		"actors/sink/internal/iceberg/rows usualFromMs",
 		"actors/sink/internal/iceberg/rows usualToMs",
-		"actors/source/interceptor/internal/lineparse aheadMax",
-		"actors/source/interceptor/internal/lineparse readSpelled",
-		"internal/encoding/eventtime InZone",
+		"internal/encoding/eventtime/",
 		"internal/schema/datum Day",
 	},
 	"a Kafka config whose default has no effect": {

@@ -25,6 +25,7 @@ type Slab struct {
 	names  names
 	marks  []uint32 // scratch of Decode, by number of name
 	now    int64    // ms since the epoch when the batch was read
+	origin string
 	refs   atomic.Int32
 }
 
@@ -81,7 +82,7 @@ func (s *Slab) Release() {
 		panic("record: slab released more often than retained")
 	}
 	s.mem.release()
-	s.mem, s.now = nil, 0
+	s.mem, s.now, s.origin = nil, 0, ""
 	s.recs, s.common, s.own = s.recs[:0], s.common[:0], s.own[:0]
 	if cap(s.recs) > pooledRecs {
 		s.recs = nil
@@ -129,6 +130,12 @@ func (s *Slab) SetTime(ms int64) { s.now = ms }
 
 // Time is when the batch was read, in ms since the epoch.
 func (s *Slab) Time() int64 { return s.now }
+
+// SetOrigin names the file that all records are from. It is for interceptors, and is not stored.
+func (s *Slab) SetOrigin(name string) { s.origin = name }
+
+// Origin is what SetOrigin was given, or "".
+func (s *Slab) Origin() string { return s.origin }
 
 // Append adds a record whose body is a copy of body.
 func (s *Slab) Append(body []byte) {

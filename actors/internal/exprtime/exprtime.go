@@ -1,24 +1,28 @@
-// Package exprtime gives the time functions of github.com/expr-lang/expr a zone. The library's
-// date() reads a time without an offset as UTC.
+// Package exprtime gives the time functions of github.com/expr-lang/expr a zone, and lets date()
+// read as package eventtime does. The library's takes a time without an offset, or with a name
+// such as CET, for UTC.
 package exprtime
 
 import (
 	"errors"
+	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/expr-lang/expr"
-	"github.com/expr-lang/expr/builtin"
 
 	"github.com/sluicehq/sluice/internal/encoding/eventtime"
 )
 
-// Date is the option for a date() that reads in zone, unless its arguments name another.
-func Date(zone *time.Location) expr.Option {
-	date := builtin.Builtins[builtin.Index["date"]].Func
+// Date is the option for a date() that reads in zone, unless its arguments name another. c may be nil.
+func Date(zone *time.Location, c *eventtime.Context) expr.Option {
 	return expr.Function("date", func(args ...any) (any, error) {
 		in := zone
 		if own, ok := args[0].(*time.Location); ok {
 			in, args = own, args[1:]
+		}
+		if len(args) == 0 || len(args) > 3 {
+			return nil, errors.New("date takes a time, then a layout and a zone if needed")
 		}
 		if len(args) == 3 {
 			name, ok := args[2].(string)
@@ -26,18 +30,47 @@ func Date(zone *time.Location) expr.Option {
 				return nil, errors.New("the third argument of date is no name of a zone")
 			}
 			var err error
-			if in, err = time.LoadLocation(name); err != nil {
+			if in, err = eventtime.Zone(name); err != nil {
 				return nil, err
 			}
-			args = args[:2]
 		}
-		result, err := date(append([]any{eventtime.Wall}, args...)...)
-		if t, ok := result.(time.Time); err != nil || ok && t.Location() == eventtime.Wall {
-			return eventtime.InZone(t, in), err
+		text := textOf(args[0])
+		t, err := read(text, args[1:], in, c)
+		if err != nil {
+			return nil, fmt.Errorf("invalid date %.40s: %w", text, err)
 		}
-		// The text has a zone. If that is an abbreviation, only the real zone knows its offset.
-		return date(append([]any{in}, args...)...)
+		return t, nil
 	}, new(func(any, ...any) time.Time))
+}
+
+func textOf(v any) string {
+	switch v := v.(type) {
+	case string:
+		return v
+	case float64:
+		return strconv.FormatFloat(v, 'f', -1, 64)
+	case time.Time:
+		return v.Format(time.RFC3339Nano)
+	}
+	return fmt.Sprint(v)
+}
+
+// read takes a layout as the first of options. A time of day alone is in the year 0, as in the library.
+func read(text string, options []any, zone *time.Location, c *eventtime.Context) (time.Time, error) {
+	layout := time.TimeOnly
+	if len(options) > 0 {
+		layout = textOf(options[0])
+		if r, hasDate := eventtime.NewLayoutReader(layout, zone); hasDate {
+			return r.Read(text, c)
+		}
+	} else if len(text) > len(layout) || len(text) < 3 || text[1] != ':' && text[2] != ':' {
+		return eventtime.Auto(zone).Read(text, c)
+	}
+	t, err := time.ParseInLocation(layout, text, zone)
+	if err != nil {
+		return t, eventtime.ErrNoTime
+	}
+	return t, nil
 }
 
 // Now is the option for a now() in zone.

@@ -5,13 +5,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/source/interceptor"
+	"github.com/sluicehq/sluice/internal/encoding/eventtime"
 )
 
 func TestDatePatternsReadAndWriteLikeJava(t *testing.T) {
-	const joda, simple = interceptor.Joda, interceptor.SimpleDate
+	const joda, simple = eventtime.Joda, eventtime.SimpleDate
 	for _, c := range []struct {
-		dialect       interceptor.Dialect
+		dialect       eventtime.Dialect
 		pattern, text string
 		want          string // RFC 3339; "" when it cannot be read
 		back          string // as it is written again; "" is text
@@ -53,7 +53,7 @@ func TestDatePatternsReadAndWriteLikeJava(t *testing.T) {
 		{simple, "MMM d HH:mm:ss.S", "Feb  3  4:05: 6.  7", "1970-02-03T04:05:06.007Z", "Feb 3 04:05:06.7"},
 		{simple, "yyyyMMdd", "2024 2 3", "2024-02-03T00:00:00Z", "20240203"},
 	} {
-		f, err := interceptor.ParseDateFormat(c.pattern, c.dialect, time.UTC)
+		f, err := eventtime.ParseDateFormat(c.pattern, c.dialect, time.UTC)
 		if err != nil {
 			t.Errorf("%s: %v", c.pattern, err)
 			continue
@@ -80,7 +80,7 @@ func TestDatePatternsReadAndWriteLikeJava(t *testing.T) {
 
 func TestADatePatternIsRefusedWithItsPlace(t *testing.T) {
 	for _, pattern := range []string{"yyyy-jj", "'T", "yyyy'"} {
-		if _, err := interceptor.ParseDateFormat(pattern, interceptor.Joda, time.UTC); err == nil {
+		if _, err := eventtime.ParseDateFormat(pattern, eventtime.Joda, time.UTC); err == nil {
 			t.Errorf("%s: got no error", pattern)
 		}
 	}
@@ -94,13 +94,13 @@ func FuzzDateFormat(f *testing.F) {
 	f.Add("yyyy-MM-dd'T'HH:mm:ssZZ", "2012-10-17T15:34:44-07:30", int64(-1), "")
 	f.Fuzz(func(t *testing.T, pattern, text string, ms int64, between string) {
 		at := time.UnixMilli(ms % 9e13).UTC()
-		for _, d := range []interceptor.Dialect{interceptor.Joda, interceptor.SimpleDate} {
-			if format, err := interceptor.ParseDateFormat(pattern, d, time.UTC); err == nil && len(pattern) < 1000 {
+		for _, d := range []eventtime.Dialect{eventtime.Joda, eventtime.SimpleDate} {
+			if format, err := eventtime.ParseDateFormat(pattern, d, time.UTC); err == nil && len(pattern) < 1000 {
 				_, _ = format.Parse(text)
 				format.Append(nil, at)
 			}
 			full := strings.Join([]string{"yyyy", "MMM", "dd", "HH", "mm", "ss", "SSS", "Z"}, "'|"+strings.ReplaceAll(between, "'", "''")+"'")
-			format, err := interceptor.ParseDateFormat(full, d, time.UTC)
+			format, err := eventtime.ParseDateFormat(full, d, time.UTC)
 			if err != nil {
 				t.Fatalf("%q: %v", full, err)
 			}

@@ -15,8 +15,8 @@ func FuzzEventTime(f *testing.F) {
 	f.Add("millis", "1700000000000")
 	f.Fuzz(func(t *testing.T, pattern, text string) {
 		fuzztest.LimitAllocation(t, len(pattern)+len(text))
-		if format, err := eventtime.New(pattern, time.UTC, simpleDateFormat); err == nil {
-			format.Parse(text)
+		if format, err := eventtime.NewReader(pattern, time.UTC); err == nil {
+			_, _ = format.Read(text, nil)
 		}
 		ms, ok := eventtime.Header([]byte(text), time.UTC)
 		at := time.UnixMilli(ms).UTC()

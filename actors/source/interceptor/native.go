@@ -1,37 +1,30 @@
 package interceptor
 
 import (
-	"time"
-
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/expression"
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/jsonheaders"
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/lineparse"
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/redaction"
-	"github.com/sluicehq/sluice/internal/encoding/eventtime"
 	"github.com/sluicehq/sluice/topologies"
 )
 
 // The interceptors that Flume lacks live in internal packages, which cannot import this one.
 
 func newJSON(s topologies.Settings, env Env) (Interceptor, error) {
-	return jsonheaders.New(s, env.DeadLetters, simpleDateFormat)
+	return jsonheaders.New(s, env.DeadLetters, env.Faults.Now)
 }
 
 func newExpr(s topologies.Settings, env Env) (Interceptor, error) {
-	return expression.New(s, env.DeadLetters, env.Log)
+	return expression.New(s, env.DeadLetters, env.Log, env.Faults.Now)
 }
 
 func newParse(s topologies.Settings, env Env) (Interceptor, error) {
 	return lineparse.New(s, lineparse.Env{
-		DeadLetters: env.DeadLetters, Unmatched: env.Malformed, FromFiles: env.fromFiles, Now: env.Faults.Now, Dates: simpleDateFormat,
+		DeadLetters: env.DeadLetters, Unmatched: env.Malformed, FromFiles: env.fromFiles, Now: env.Faults.Now, Log: env.Log,
 		Regex: func(pattern string) (lineparse.Matcher, error) { return CompileJava(pattern) },
 	})
 }
 
 func newRedact(s topologies.Settings, env Env) (Interceptor, error) {
 	return redaction.New(s, env.DeadLetters, env.copies())
-}
-
-func simpleDateFormat(pattern string, zone *time.Location) (eventtime.Pattern, error) {
-	return newStrictDate(pattern, zone)
 }

@@ -1,6 +1,7 @@
 package interceptor
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"unsafe"
 
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/reject"
+	"github.com/sluicehq/sluice/internal/encoding/eventtime"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -30,16 +32,19 @@ type regexExtractor struct {
 	text      []byte
 	unread    atomic.Int64 // texts that were no such time
 	toldTime  bool
+	times     eventtime.Context
 }
 
 // extraction is where a group goes: as it is, or as a time in ms.
 type extraction struct {
-	header string
-	millis *DateFormat // nil: as it is
+	header  string
+	millis  eventtime.ParseFunc // nil: as it is
+	pattern string
 }
 
 func newRegexExtractor(s topologies.Settings, env Env) (Interceptor, error) {
 	r := &regexExtractor{compat: env.Compat, log: env.Log, name: s.Name(), onTimeout: reject.Withhold(env.DeadLetters)}
+	r.times.Now = env.Faults.Now
 	var err error
 	if s.String("regex") == "" {
 		s.Fail("regex", "is missing")
@@ -54,7 +59,7 @@ func newRegexExtractor(s topologies.Settings, env Env) (Interceptor, error) {
 		return nil, s.Err()
 	}
 	for _, name := range s.List("serializers") {
-		out, err := newExtraction(s, "serializers."+name+".")
+		out, err := newExtraction(s, "serializers."+name+".", env.Compat)
 		if err != nil {
 			return nil, err
 		}
@@ -66,7 +71,7 @@ func newRegexExtractor(s topologies.Settings, env Env) (Interceptor, error) {
 	return r, s.Err()
 }
 
-func newExtraction(s topologies.Settings, prefix string) (extraction, error) {
+func newExtraction(s topologies.Settings, prefix string, compat bool) (extraction, error) {
 	typ := strings.TrimSpace(s.String(prefix + "type"))
 	if typ == "" {
 		typ = "default"
@@ -90,7 +95,8 @@ func newExtraction(s topologies.Settings, prefix string) (extraction, error) {
 		return extraction{}, s.Err()
 	}
 	var err error
-	if out.millis, err = ParseDateFormat(own.String("pattern"), Joda, time.Local); err != nil {
+	out.pattern = own.String("pattern")
+	if out.millis, err = eventtime.FlumePattern(out.pattern, eventtime.Joda, time.Local, compat); err != nil {
 		s.Fail(prefix+"pattern", err.Error())
 	}
 	return out, s.Err()
@@ -121,6 +127,7 @@ func (r *regexExtractor) Intercept(batch *record.Slab) error {
 }
 
 func (r *regexExtractor) extract(batch *record.Slab, i int) error {
+	r.times.Begin(batch, i)
 	for g := range r.outputs {
 		out := &r.outputs[g]
 		start, end := r.loc[2*g+2], r.loc[2*g+3]
@@ -142,14 +149,17 @@ func (r *regexExtractor) extract(batch *record.Slab, i int) error {
 }
 
 func (r *regexExtractor) setMillis(batch *record.Slab, i int, out *extraction, text []byte) error {
-	t, err := out.millis.Parse(unsafe.String(unsafe.SliceData(text), len(text)))
+	t, err := out.millis(unsafe.String(unsafe.SliceData(text), len(text)), &r.times)
 	if err == nil {
 		r.text = strconv.AppendInt(r.text[:0], t.UnixMilli(), 10)
 		batch.SetHeader(i, out.header, r.text)
 		return nil
 	}
-	// The parser's error quotes the text, which a later interceptor may have to mask.
-	err = fmt.Errorf("%s: header %s: the group %w %s", r.name, out.header, ErrDate, out.millis.pattern)
+	if errors.Is(err, eventtime.ErrZoneName) {
+		err = fmt.Errorf("%s: header %s: %w", r.name, out.header, err)
+	} else { // the parser's error may quote the text, which a later interceptor may have to mask
+		err = fmt.Errorf("%s: header %s: the group %w %s", r.name, out.header, eventtime.ErrDate, out.pattern)
+	}
 	if r.compat {
 		return err
 	}

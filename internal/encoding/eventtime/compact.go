@@ -34,10 +34,22 @@ func expand(s string) (string, bool) {
 // ISO reads a time in ISO 8601, extended or compact. zone is for one without an offset. The
 // result is in UTC if the text has an offset, and else in zone.
 func ISO(text string, zone *time.Location) (time.Time, bool) {
+	s, ok := parseAnyISO(text)
+	switch {
+	case !ok:
+		return time.Time{}, false
+	case s.hasOffset:
+		return s.clock.Add(-time.Duration(s.offset) * time.Second), true
+	}
+	first, _ := occurrences(s.clock, zone)
+	return first, true
+}
+
+func parseAnyISO(text string) (stamp, bool) {
 	if extended, ok := expand(text); ok {
 		text = extended
 	}
-	return parseISO(text, zone)
+	return parseISO(text)
 }
 
 // WrongUnit reports whether a count of units since the epoch is far more likely something else:
@@ -58,15 +70,13 @@ func WrongUnit(count int64, unit time.Duration) bool {
 }
 
 // Header reads a header that should hold milliseconds since the epoch. If it plainly holds
-// something else, it is read as ISO 8601, or as a recent time in another unit.
+// something else, it is read as Recent does.
 func Header(value []byte, zone *time.Location) (ms int64, ok bool) {
 	ms, err := strconv.ParseInt(string(value), 10, 64)
 	if err == nil && earliest*1000 <= ms && ms/1000 <= latest && !WrongUnit(ms, time.Millisecond) {
 		return ms, true
 	}
-	if t, ok := ISO(string(value), zone); ok {
-		return t.UnixMilli(), true
-	}
-	t, ok := parseEpoch(string(value), 0)
-	return t.UnixMilli(), ok && 1e9 <= t.Unix() && t.Year() < 2200
+	t, err := Recent(zone).Read(string(value), nil)
+	_, _, isCount := parseDecimal(string(value))
+	return t.UnixMilli(), err == nil && (!isCount || t.Year() < 2200)
 }

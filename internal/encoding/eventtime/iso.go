@@ -7,15 +7,15 @@ import (
 
 // parseISO reads 2006-01-02, optionally followed by T or a space, 15:04, seconds, a fraction and
 // an offset. The time package would need a layout for each form, and allocates for most offsets.
-func parseISO(s string, zone *time.Location) (time.Time, bool) {
+func parseISO(s string) (stamp, bool) {
 	if len(s) < 10 || s[4] != '-' || s[7] != '-' {
-		return time.Time{}, false
+		return stamp{}, false
 	}
 	year, month, day := number(s[:4]), number(s[5:7]), number(s[8:10])
 	var hour, minute, second, nanos, offset int
 	if s = s[10:]; s != "" {
 		if len(s) < 6 || s[0]|0x20 != 't' && s[0] != ' ' || s[3] != ':' {
-			return time.Time{}, false
+			return stamp{}, false
 		}
 		hour, minute, s = number(s[1:3]), number(s[4:6]), s[6:]
 	}
@@ -25,18 +25,19 @@ func parseISO(s string, zone *time.Location) (time.Time, bool) {
 			nanos, s = nanosOf(s[1:n]), s[n:]
 		}
 	}
-	if s != "" {
+	hasOffset := s != ""
+	if hasOffset {
 		var ok bool
 		if offset, ok = parseOffset(strings.TrimPrefix(s, " ")); !ok {
-			return time.Time{}, false
+			return stamp{}, false
 		}
-		zone = time.UTC
 	}
 	if min(year, hour, minute, second) < 0 || month < 1 || month > 12 || day < 1 || hour > 23 || minute > 59 || second > 60 ||
 		day > 28 && time.Date(year, time.Month(month), day, 0, 0, 0, 0, time.UTC).Day() != day {
-		return time.Time{}, false
+		return stamp{}, false
 	}
-	return time.Date(year, time.Month(month), day, hour, minute, second-offset, nanos, zone), true
+	clock := time.Date(year, time.Month(month), day, hour, minute, second, nanos, time.UTC)
+	return stamp{clock: clock, hasOffset: hasOffset, offset: offset}, true
 }
 
 // parseOffset reads Z, +08, +0800 or +08:00 as seconds east of UTC.

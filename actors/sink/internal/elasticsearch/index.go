@@ -10,7 +10,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/escape"
-	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/internal/encoding/eventtime"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -25,8 +24,8 @@ const (
 type indexNamer struct {
 	pattern string
 	prefix  *escape.Escaper
-	date    *interceptor.DateFormat // of the suffix; nil: none
-	timed   bool                    // the name depends on the event's time
+	date    *eventtime.DateFormat // of the suffix; nil: none
+	timed   bool                  // the name depends on the event's time
 	raw     []byte
 }
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/escape"
-	"github.com/sluicehq/sluice/actors/source/interceptor"
+	"github.com/sluicehq/sluice/internal/encoding/eventtime"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/tlsprops"
 )
@@ -154,7 +154,7 @@ func readIndex(s topologies.Settings, env api.Env) *indexNamer {
 	var err error
 	if !chooses(s, "indexNameBuilder", "simple") {
 		n.timed = true
-		if n.date, err = interceptor.ParseDateFormat(format, interceptor.SimpleDate, dateZone); err != nil {
+		if n.date, err = eventtime.ParseDateFormat(format, eventtime.SimpleDate, dateZone); err != nil {
 			s.Fail("indexNameBuilder.dateFormat", err.Error())
 		}
 	}

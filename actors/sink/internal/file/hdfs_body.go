@@ -2,11 +2,9 @@ package file
 
 import (
 	"cmp"
-	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/typed"
-	"github.com/sluicehq/sluice/internal/encoding/eventtime"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -17,8 +15,7 @@ import (
 // bodyTime is the setting timeField.
 type bodyTime struct {
 	timeField  string // as an escape names it; "" for none
-	timeFormat eventtime.Format
-	warnedOfIt bool
+	timeReader *typed.TimeField
 }
 
 func (h *hdfsSettings) readBodyFields(s topologies.Settings, compat bool) {
@@ -33,10 +30,10 @@ func (h *hdfsSettings) readBodyFields(s topologies.Settings, compat bool) {
 	}
 	if path := s.String("timeField"); path != "" {
 		h.timeField, h.fields = "body."+path, cmp.Or(h.fields, new(typed.Fields))
-		if err := h.fields.Want(h.timeField, path); err != nil {
+		var err error
+		if h.timeReader, err = typed.NewTimeField(path, cmp.Or(h.escapes.Location, time.Local), h.fields); err != nil {
 			s.Fail("timeField", err.Error())
 		}
-		h.timeFormat, _ = eventtime.New("auto", cmp.Or(h.escapes.Location, time.Local), nil) // only a pattern can fail
 	}
 	if h.fields != nil && !compat {
 		h.escapes.Missing = h.fields.Value
@@ -70,16 +67,9 @@ func (h *hdfs) timeOfBody(s *record.Slab, i int) (time.Time, bool) {
 	if h.timeField == "" || s == nil || typed.IsTombstone(s, i) {
 		return time.Time{}, false
 	}
-	t, ok := h.timeFormat.Parse(string(h.fields.Time(h.timeField)))
-	// Debezium fills a deleted row's columns with null or zero, unless the database logs them.
-	if (!ok || t.Sub(time.Unix(0, 0)).Abs() < 24*time.Hour) && h.parquet.IsRemoval() {
-		t, ok = h.timeFormat.Parse(string(h.parquet.ChangeTime()))
+	t, err := h.timeReader.Read(h.fields, h.parquet.Change(), s, i)
+	if err != nil {
+		h.timeReader.Missed(err, &h.env.Counters.TimestampMissing, h.env.Log)
 	}
-	if !ok {
-		if h.env.Counters.TimestampMissing.Add(1); !h.warnedOfIt {
-			h.env.Log.Warn("events have no time in their timeField; using their timestamps for the path's escapes", "field", strings.TrimPrefix(h.timeField, "body."))
-		}
-		h.warnedOfIt = true
-	}
-	return t, ok
+	return t, err == nil
 }

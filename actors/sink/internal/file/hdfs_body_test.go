@@ -1,6 +1,7 @@
 package file_test
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"os"
@@ -8,12 +9,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/local"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/schema/schematest"
 	"github.com/sluicehq/sluice/internal/testing/parquettest"
+	"github.com/sluicehq/sluice/internal/testing/timecases"
 )
 
 // landEach delivers each body in a run of its own, and returns the folder and the columns of each file.
@@ -26,7 +30,7 @@ func landEach(t *testing.T, d *schema.Decoder, settings map[string]string, bodie
 func landEachIn(t *testing.T, folders string, d *schema.Decoder, settings map[string]string, bodies ...string) (files []string) {
 	t.Helper()
 	w, dir := &world{}, t.TempDir()
-	settings["hdfs.timeZone"] = "UTC"
+	settings["hdfs.timeZone"] = cmp.Or(settings["hdfs.timeZone"], "UTC")
 	for _, body := range bodies {
 		env := w.env(true).API()
 		env.Schemas = d
@@ -58,6 +62,21 @@ func TestFoldersFollowTheBodyAndOnlyANewLakeRenamesTheirColumns(t *testing.T) {
 			`{"line":"a","o":{"at":"2020-01-01T00:30:00+01:00"}}`, `{"line":"b","o":{"at":1600000000}}`, `{"line":"c"}`)
 		if want := []string{"/line=a/2019-12-31" + column, "/line=b/2020-09-13" + column, "/line=c/2023-11-14" + column}; !slices.Equal(got, want) {
 			t.Errorf("with lake = %s the files are %q, want %q", lake, got, want)
+		}
+	}
+}
+
+func TestATimeFieldIsReadAsEverywhereElse(t *testing.T) {
+	tier.Medium(t)
+	for _, c := range timecases.All {
+		if c.Format != "" {
+			continue
+		}
+		settings := map[string]string{"timeField": "ts", "hdfs.timeZone": strings.Replace(c.Zone, "+", "GMT+", 1)}
+		got := landEachIn(t, "/t=%t/x", nil, settings, `{"line":"a","ts":`+c.JSON()+`}`)
+		want := fmt.Sprintf("/t=%d/x[line]", c.Instant(t, time.UnixMilli(1700000000000)).UnixMilli())
+		if !slices.Equal(got, []string{want}) {
+			t.Errorf("%v: the files are %q, want %q", c, got, want)
 		}
 	}
 }

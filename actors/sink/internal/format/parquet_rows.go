@@ -86,11 +86,13 @@ func (p *Parquet) Loaded() (tableName string, _ typed.Values) {
 	return p.row.Columns.Table, typed.Values{p.row.Named, p.row.written, p.row.event}
 }
 
-// IsRemoval reports whether the loaded row is a deletion or truncation from Debezium. It works on nil.
-func (p *Parquet) IsRemoval() bool { return p != nil && p.row.change.Removes() }
-
-// ChangeTime returns the text of the time at which the database made the loaded change.
-func (p *Parquet) ChangeTime() []byte { return typed.Text(nil, p.row.change.Source.Value, "ts_ms") }
+// Change returns the event from Debezium whose row is loaded, or a zero one. It works on nil.
+func (p *Parquet) Change() debezium.Event {
+	if p == nil {
+		return debezium.Event{}
+	}
+	return p.row.change
+}
 
 // LayoutName is a hash of the loaded row's columns, for the name of its file; "" unless p.Evolves. It works on nil.
 func (p *Parquet) LayoutName() string {

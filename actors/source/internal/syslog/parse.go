@@ -153,7 +153,7 @@ func (p *syslogParser) parseCustom(line []byte, m *syslogMessage) bool {
 		}
 		text = c.text
 	}
-	if t, err := c.date.Parse(string(text)); err == nil {
+	if t, err := c.date(string(text), nil); err == nil {
 		m.millis, m.timed = t.UnixMilli(), true
 	}
 	return true

@@ -10,6 +10,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
+	"github.com/sluicehq/sluice/internal/encoding/eventtime"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -49,7 +50,7 @@ func newSyslogOptions(s topologies.Settings, env api.Env, multiport bool) syslog
 		ipHeader: s.String("clientIPHeader"), nameHeader: s.String("clientHostnameHeader"), zone: time.Local,
 		format: customFormat{s.String("format.regex"), s.String("format.search"), s.String("format.replace"), s.String("format.dateFormat")},
 	}
-	if _, err := o.format.compile(o.zone); err != nil {
+	if _, err := o.format.compile(o.zone, o.compat); err != nil {
 		s.Fail("format.regex", err.Error())
 	}
 	return o
@@ -94,7 +95,7 @@ type syslogParser struct {
 }
 
 func (o *syslogOptions) newParser(counters *api.Counters) *syslogParser {
-	custom, _ := o.format.compile(o.zone) // it has been compiled before
+	custom, _ := o.format.compile(o.zone, o.compat) // it has been compiled before
 	return &syslogParser{syslogOptions: o, counters: counters, custom: custom, stamps: stamps{zone: o.zone, compat: o.compat, multiport: o.multiport}}
 }
 
@@ -248,13 +249,13 @@ func (p *syslogParser) keptBody(to, line []byte, m *syslogMessage) []byte {
 type compiledFormat struct {
 	matcher interceptor.Matcher
 	search  *interceptor.Replacement
-	date    *interceptor.DateFormat
+	date    eventtime.ParseFunc
 	loc     []int
 	text    []byte
 }
 
 // compile is nil without a pattern.
-func (f customFormat) compile(zone *time.Location) (*compiledFormat, error) {
+func (f customFormat) compile(zone *time.Location, compat bool) (*compiledFormat, error) {
 	if f.regex == "" {
 		return nil, nil
 	}
@@ -273,7 +274,7 @@ func (f customFormat) compile(zone *time.Location) (*compiledFormat, error) {
 		}
 	}
 	if f.date != "" {
-		c.date, err = interceptor.ParseDateFormat(f.date, interceptor.SimpleDate, zone)
+		c.date, err = eventtime.FlumePattern(f.date, eventtime.SimpleDate, zone, compat)
 	}
 	return c, err
 }

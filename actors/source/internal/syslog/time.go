@@ -1,6 +1,10 @@
 package syslog
 
-import "time"
+import (
+	"time"
+
+	"github.com/sluicehq/sluice/internal/encoding/eventtime"
+)
 
 // stamps turns the times of syslog messages into ms since the epoch. It
 // remembers the last one, as messages come many to a second.
@@ -145,8 +149,16 @@ func (s *stamps) civil(b []byte) {
 	s.utc = t.Unix()
 	s.local = s.utc
 	if s.zone != time.UTC {
-		s.local = time.Date(at(0, 4), time.Month(at(5, 7)), at(8, 10), at(11, 13), at(14, 16), at(17, 19), 0, s.zone).Unix()
+		s.local = s.inZone(t, s.zone, time.Now()).Unix()
 	}
+}
+
+// inZone moves clock from UTC to zone. In an hour that is repeated, now tells which one it is.
+func (s *stamps) inZone(clock time.Time, zone *time.Location, now time.Time) time.Time {
+	if s.compat {
+		return time.Date(clock.Year(), clock.Month(), clock.Day(), clock.Hour(), clock.Minute(), clock.Second(), 0, zone)
+	}
+	return eventtime.InZone(clock, zone, now)
 }
 
 // bsdEnd is where the Mmm d hh:mm:ss at at ends, or -1.
@@ -203,7 +215,8 @@ func (s *stamps) bsd(b []byte, now time.Time) (int64, bool) {
 		}
 	}
 	date := func(year int, zone *time.Location) time.Time {
-		return time.Date(year, time.Month(month), day, number(clock[:2]), number(clock[3:5]), number(clock[6:8]), 0, zone)
+		t := time.Date(year, time.Month(month), day, number(clock[:2]), number(clock[3:5]), number(clock[6:8]), 0, time.UTC)
+		return s.inZone(t, zone, now)
 	}
 	if s.compat && s.multiport {
 		s.millis = flumeYear(date, now).UnixMilli()

@@ -43,7 +43,7 @@ func (in *Interceptor) compile(s topologies.Settings, property string, result ex
 	}
 	b := &in.budget
 	options := []expr.Option{
-		expr.Env(&variables{}), expr.MaxNodes(nodesMax), exprtime.Date(in.zone), exprtime.Now(in.zone),
+		expr.Env(&variables{}), expr.MaxNodes(nodesMax), exprtime.Date(in.zone, &in.times), exprtime.Now(in.zone),
 		// The library's own indent the text, and round integers to float64.
 		expr.Function("toJSON", func(args ...any) (any, error) { return b.toJSON(args[0]) }, new(func(any) string)),
 		expr.Function("fromJSON", func(args ...any) (any, error) { return b.fromJSON(args[0].(string)) }, new(func(string) any)),

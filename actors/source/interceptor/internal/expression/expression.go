@@ -38,6 +38,7 @@ type Interceptor struct {
 	outputs []output
 	onError reject.Policy
 	zone    *time.Location
+	times   eventtime.Context
 	log     *slog.Logger
 	warned  bool
 
@@ -60,11 +61,12 @@ type output struct {
 }
 
 // New checks the settings and compiles the expressions.
-func New(s topologies.Settings, letters reject.DeadLetters, log *slog.Logger) (*Interceptor, error) {
+func New(s topologies.Settings, letters reject.DeadLetters, log *slog.Logger, now func() time.Time) (*Interceptor, error) {
 	in := &Interceptor{
 		onError: reject.Read(s, "onError", letters),
 		log:     log.With("interceptor", s.Name()),
 		budget:  budget{limits: limits{s.Int("maxIterations"), s.Int("maxMemory"), s.Duration("timeout")}},
+		times:   eventtime.Context{Now: now},
 		vars:    variables{Headers: map[string]any{}},
 	}
 	in.machine.MemoryBudget = uint(max(1, in.budget.limits.bytes/elementSize))
@@ -137,6 +139,7 @@ func (in *Interceptor) tombstone(batch *record.Slab, i int) (keep bool) {
 func (in *Interceptor) load(batch *record.Slab, i int) {
 	in.vars.Body, in.parsed, in.isParsed = view(batch.Body(i)), nil, false
 	in.budget.reset()
+	in.times.Begin(batch, i)
 	if in.usesHeaders {
 		clear(in.vars.Headers)
 		for name, value := range batch.Headers(i) {

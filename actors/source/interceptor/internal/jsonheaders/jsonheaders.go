@@ -4,8 +4,10 @@ package jsonheaders
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"strings"
+	"time"
 	"unsafe"
 
 	"github.com/sluicehq/sluice/actors/internal/recordfield"
@@ -26,6 +28,7 @@ type Interceptor struct {
 	objectsOnly          bool
 	preserve             bool
 	onInvalid, onMissing reject.Policy
+	times                eventtime.Context
 }
 
 // header is a header to set.
@@ -42,16 +45,21 @@ type header struct {
 	buf  []byte
 }
 
-type conversion struct{ from, to eventtime.Format }
+type conversion struct {
+	from    eventtime.Reader
+	to      eventtime.Writer
+	context *eventtime.Context
+}
 
 // New checks the settings and returns the interceptor.
-func New(s topologies.Settings, letters reject.DeadLetters, patterns eventtime.Compiler) (*Interceptor, error) {
+func New(s topologies.Settings, letters reject.DeadLetters, now func() time.Time) (*Interceptor, error) {
 	in := &Interceptor{
 		objectsOnly: !strings.EqualFold(strings.TrimSpace(s.String("accept")), "any"),
 		preserve:    s.Bool("preserveExisting"),
 		onInvalid:   reject.Read(s, "onInvalid", letters),
 		onMissing:   reject.Read(s, "onMissing", letters),
 	}
+	in.times.Now = now
 	used := map[string]bool{}
 	for _, name := range s.Keys("headers.") {
 		if len(in.headers) == headersMax {
@@ -66,7 +74,7 @@ func New(s topologies.Settings, letters reject.DeadLetters, patterns eventtime.C
 		if used[name] {
 			s.Fail("headers."+name, "time.field sets the same header; remove one, or change time.header")
 		}
-		in.add(s, name, "time.field", newConversion(s, patterns))
+		in.add(s, name, "time.field", newConversion(s, &in.times))
 		used[name] = true
 	} else if keys := s.Keys("time."); len(keys) > 0 {
 		s.Fail("time."+keys[0], "needs time.field, the path of the field that holds the time")
@@ -92,19 +100,20 @@ func (in *Interceptor) add(s topologies.Settings, name, property string, time *c
 	in.headers = append(in.headers, h)
 }
 
-func newConversion(s topologies.Settings, patterns eventtime.Compiler) *conversion {
+func newConversion(s topologies.Settings, context *eventtime.Context) *conversion {
 	zone, err := eventtime.Zone(strings.TrimSpace(s.String("time.zone")))
 	if err != nil {
 		s.Fail("time.zone", err.Error())
+		return nil
 	}
-	format := func(property string) eventtime.Format {
-		f, err := eventtime.New(strings.TrimSpace(s.String(property)), zone, patterns)
-		if err != nil {
-			s.Fail(property, err.Error())
-		}
-		return f
+	c := &conversion{context: context}
+	if c.from, err = eventtime.NewReader(strings.TrimSpace(s.String("time.format")), zone); err != nil {
+		s.Fail("time.format", err.Error())
 	}
-	return &conversion{format("time.format"), format("time.output")}
+	if c.to, err = eventtime.NewWriter(strings.TrimSpace(s.String("time.output")), zone); err != nil {
+		s.Fail("time.output", err.Error())
+	}
+	return c
 }
 
 // Intercept implements interceptor.Interceptor.
@@ -119,6 +128,7 @@ func (in *Interceptor) event(batch *record.Slab, i int) bool {
 		in.setDefaults(batch, i)
 		return true
 	}
+	in.times.Begin(batch, i)
 	body := batch.Body(i)
 	if !in.scanner.Scan(body) {
 		return in.onInvalid.Apply(batch, i, "invalid_json", in.scanner.Problem)
@@ -186,7 +196,11 @@ func (h *header) convert() (code, problem string) {
 	if h.time == nil {
 		return "", ""
 	}
-	t, ok := h.time.from.Parse(unsafe.String(unsafe.SliceData(h.text), len(h.text)))
+	t, err := h.time.from.Read(unsafe.String(unsafe.SliceData(h.text), len(h.text)), h.time.context)
+	if errors.Is(err, eventtime.ErrZoneName) {
+		return "invalid_time", " cannot be read: " + err.Error()
+	}
+	ok := err == nil
 	if ok {
 		h.buf, ok = h.time.to.Append(h.buf[:0], t)
 	}

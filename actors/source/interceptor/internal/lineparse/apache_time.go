@@ -42,7 +42,7 @@ func (a *apacheTimes) add(argument string) (err error) {
 	if unit, ok := apacheUnits[argument]; ok {
 		v := a.start()
 		v.shape = shapeWord
-		v.clock, err = a.config.auto.withFormat(unit, nil)
+		v.clock, err = a.config.newClock(unit)
 		return err
 	}
 	part, err := translateStrftime(argument)
@@ -58,7 +58,7 @@ func (a *apacheTimes) add(argument string) (err error) {
 	v.example += string(v.until) + part.example
 	v.until = nil
 	// A pattern without a date so far is refused here, and its field stays text.
-	if made, err := a.config.auto.withFormat(a.pattern, a.config.env.Dates); err == nil {
+	if made, err := a.config.newClock(a.pattern); err == nil {
 		v.clock = made
 	}
 	return nil

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/sluicehq/sluice/internal/encoding/eventtime"
 )
 
 // field is one value that a format finds in a line.
@@ -15,7 +17,7 @@ type field struct {
 	// verbatim keeps "-", which otherwise stands for no value.
 	verbatim bool
 	// clock is set if the text is first tried as a time.
-	clock       *clock
+	clock       *eventtime.Reader
 	isEventTime bool
 
 	// text is the value in the current line, or nil.

@@ -10,13 +10,13 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"log/slog"
 	"strconv"
 	"sync/atomic"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/internal/recordfield"
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/reject"
-	"github.com/sluicehq/sluice/internal/encoding/eventtime"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -56,9 +56,9 @@ type Env struct {
 	Unmatched *atomic.Int64
 	// FromFiles says that the source reads files, which wait while a batch fails.
 	FromFiles bool
-	// Now gives a year to times that have none.
+	// Now completes times that have no year or no offset.
 	Now   func() time.Time
-	Dates eventtime.Compiler
+	Log   *slog.Logger
 	Regex func(pattern string) (Matcher, error)
 }
 
@@ -81,6 +81,8 @@ func New(s topologies.Settings, env Env) (*Interceptor, error) {
 		onInvalid: reject.Read(s, "onInvalid", env.DeadLetters),
 		unmatched: env.Unmatched,
 	}
+	in.out.times.Now = env.Now
+	in.out.log = env.Log.With("interceptor", s.Name())
 	return in, s.Err()
 }
 
@@ -104,6 +106,7 @@ func (in *Interceptor) event(batch *record.Slab, i int) bool {
 	}
 	w := &in.out
 	w.reset()
+	w.times.Begin(batch, i)
 	err := errEmpty
 	if line := trimLine(batch.Body(i)); len(line) > 0 {
 		err = in.format.parse(w, line)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/sluicehq/sluice/internal/encoding/eventtime"
 	"github.com/sluicehq/sluice/internal/encoding/jsonscan"
@@ -40,8 +41,9 @@ type config struct {
 	env       Env
 	types     map[string]typeSetting // by the field's dotted name
 	timeField string
-	// auto reads the common forms of a time. stated reads time.format, and is nil without it.
-	auto, stated *clock
+	zone      *time.Location
+	// stated reads time.format, and is nil without it.
+	stated *eventtime.Reader
 }
 
 // typeSetting is one of the properties types.*.
@@ -91,16 +93,21 @@ func (c *config) readTime() (ok bool) {
 		c.Fail("timeZone", err.Error())
 		return false
 	}
-	c.auto = &clock{zone: zone, now: c.env.Now}
+	c.zone = zone
 	if c.Has("time.field") {
 		c.timeField = c.fieldName("time.field", c.String("time.field"))
 	}
 	if name := strings.TrimSpace(c.String("time.format")); !strings.EqualFold(name, "auto") {
-		if c.stated, err = c.auto.withFormat(name, c.env.Dates); err != nil {
+		if c.stated, err = c.newClock(name); err != nil {
 			c.Fail("time.format", err.Error())
 		}
 	}
 	return err == nil
+}
+
+func (c *config) newClock(format string) (*eventtime.Reader, error) {
+	r, err := eventtime.NewReader(format, c.zone)
+	return &r, err
 }
 
 // fieldName is the dotted name of the field at path.
@@ -207,8 +214,11 @@ func (c *config) setClock(f *field) {
 		f.clock = nil
 	case c.stated != nil && (f.isEventTime || c.types[f.name].typ == typeTime):
 		f.clock = c.stated
-	case f.clock == nil:
-		f.clock = c.auto
+	case f.clock != nil:
+	case f.name == c.timeField || c.types[f.name].typ == typeTime:
+		f.clock = new(eventtime.Auto(c.zone))
+	default:
+		f.clock = new(eventtime.Recent(c.zone))
 	}
 }
 

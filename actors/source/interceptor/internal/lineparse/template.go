@@ -339,3 +339,5 @@ func (f *templates) parse(w *writer, line []byte) error {
 	}
 	return furthest.reason(line)
 }
+
+func isLetter(c byte) bool { return (c|0x20)-'a' < 26 }

@@ -3,12 +3,16 @@ package lineparse
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"log/slog"
 	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
 	"unsafe"
+
+	"github.com/sluicehq/sluice/internal/encoding/eventtime"
 )
 
 // valueType is the JSON type that a field's text is written as, if it fits.
@@ -47,6 +51,9 @@ type writer struct {
 	buf     []byte
 	hasTime bool
 	millis  int64 // the event's time
+	times   eventtime.Context
+	log     *slog.Logger
+	warned  bool // of a zone's name
 }
 
 // bufferKept is the largest buffer that outlives its line.
@@ -163,8 +170,12 @@ func (w *writer) boolean(text string) bool {
 
 // time writes RFC 3339 in UTC, with 0, 3, 6 or 9 digits after the second.
 func (w *writer) time(f *field, text []byte) bool {
-	t, ok := f.clock.read(strings.TrimSpace(view(text)))
-	if !ok {
+	t, err := f.clock.Read(view(text), &w.times)
+	if err != nil {
+		if errors.Is(err, eventtime.ErrZoneName) && !w.warned {
+			w.warned = true
+			w.log.Warn("a time stays text", "field", f.name, "err", err)
+		}
 		return false
 	}
 	if f.isEventTime && !w.hasTime {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/source/interceptor"
+	"github.com/sluicehq/sluice/internal/encoding/eventtime"
 	"github.com/sluicehq/sluice/internal/java/javaprops"
 )
 
@@ -86,7 +86,7 @@ func (v variables) lookupIn(prefix, name string) (string, bool) {
 	case prefix == "env":
 		return os.LookupEnv(name)
 	case prefix == "date":
-		if format, err := interceptor.ParseDateFormat(name, interceptor.SimpleDate, time.Local); err == nil {
+		if format, err := eventtime.ParseDateFormat(name, eventtime.SimpleDate, time.Local); err == nil {
 			return string(format.Append(nil, time.Now())), true
 		}
 	case prefix == "lower":

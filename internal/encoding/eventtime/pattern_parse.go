@@ -1,4 +1,4 @@
-package interceptor
+package eventtime
 
 import (
 	"errors"
@@ -10,15 +10,19 @@ import (
 // ErrDate is the error of Parse.
 var ErrDate = errors.New("does not match the date pattern")
 
-// Parse reads the whole of text. Parts that the pattern has not are those of
+// Parse reads text as Java does, for --compat flume. Parts that the pattern has not are those of
 // the first instant of 1970, or of 2000 where it has a month or day but no year
 // (Joda).
 func (f *DateFormat) Parse(text string) (time.Time, error) {
 	d, n, ok := f.parse(text)
+	var zone *time.Location
+	if ok {
+		zone, ok = d.javaZone(f)
+	}
 	if !ok || f.dialect == Joda && n != len(text) {
 		return time.Time{}, fmt.Errorf("%q %w %s", text, ErrDate, f.pattern)
 	}
-	t, exact := d.time(f)
+	t, exact := d.time(f, zone)
 	if !exact && f.dialect == Joda { // to SimpleDateFormat, 25:00 is 1:00 of the next day
 		return time.Time{}, fmt.Errorf("%q %w %s: date or time is out of range", text, ErrDate, f.pattern)
 	}
@@ -31,8 +35,7 @@ type date struct {
 	hour                      int // of the day
 	half, hourOfHalf          int // half is 0 for AM, 1 for PM
 	minute, seconds, nanos    int
-	zone                      *time.Location
-	offset                    int // seconds east, on top of zone
+	stamp
 }
 
 func (f *DateFormat) parse(text string) (d date, used int, ok bool) {
@@ -69,7 +72,7 @@ func (p *datePart) read(d *date, s string, dialect Dialect) (string, bool) {
 			return rest, ok
 		}
 	case 'z', 'Z', 'X':
-		return d.readZone(s, p.letter, dialect)
+		return d.readZone(s, p.letter)
 	case 'S':
 		return p.readFraction(d, s, dialect)
 	}
@@ -220,33 +223,35 @@ var american = map[string]struct {
 	"PST": {"America/Los_Angeles", -8}, "PDT": {"America/Los_Angeles", -7},
 }
 
+// javaZone returns the zone in which Java reads d.
+func (d *date) javaZone(f *DateFormat) (*time.Location, bool) {
+	name := d.zoneName
+	short, isShort := american[name]
+	switch offset, isOffset := parseNamedOffset(name); {
+	case d.hasOffset:
+		return fixedZone(d.offset), true
+	case name == "":
+		return f.zone, true
+	case isOffset:
+		return fixedZone(offset), true
+	case isShort && f.dialect == SimpleDate:
+		return fixedZone(short.hours * hour), true
+	case isShort:
+		name = short.place
+	}
+	zone, err := time.LoadLocation(name)
+	return zone, err == nil
+}
+
 // readZone reads Z, +hh, +hhmm, +hh:mm or the name of a zone.
-func (d *date) readZone(s string, letter byte, dialect Dialect) (string, bool) {
+func (d *date) readZone(s string, letter byte) (string, bool) {
 	if s == "" {
 		return s, false
 	}
 	if s[0] != '+' && s[0] != '-' {
-		n := 0
-		for n < len(s) && (isWord(s[n]) || s[n] == '/' || s[n] == '-' || s[n] == '+') {
-			n++
-		}
-		name := s[:n]
-		if name == "Z" || name == "z" {
-			name = "UTC"
-		}
-		if short, ok := american[name]; ok && letter == 'z' {
-			if dialect == SimpleDate {
-				d.zone, d.offset = time.UTC, short.hours*3600
-				return s[n:], true
-			}
-			name = short.place
-		}
-		zone, err := time.LoadLocation(name)
-		if n == 0 || err != nil || letter == 'X' && name != "UTC" {
-			return s, false
-		}
-		d.zone = zone
-		return s[n:], true
+		n := zoneNameLength(s)
+		d.zoneName = s[:n]
+		return s[n:], n > 0 && (letter != 'X' || d.zoneName == "UTC" || strings.EqualFold(d.zoneName, "Z"))
 	}
 	hours, rest, ok := twoDigits(s[1:])
 	if !ok {
@@ -263,7 +268,7 @@ func (d *date) readZone(s string, letter byte, dialect Dialect) (string, bool) {
 	if s[0] == '-' {
 		offset = -offset
 	}
-	d.zone, d.offset = time.UTC, offset
+	d.hasOffset, d.offset = true, offset
 	return after, true
 }
 
@@ -274,8 +279,8 @@ func twoDigits(s string) (n int, rest string, ok bool) {
 	return int(s[0]-'0')*10 + int(s[1]-'0'), s[2:], true
 }
 
-// time is the instant that d names, and whether all its parts are within their ranges.
-func (d *date) time(f *DateFormat) (time.Time, bool) {
+// time is the date and the time of day of d in zone, and whether all its parts are within their ranges.
+func (d *date) time(f *DateFormat, zone *time.Location) (time.Time, bool) {
 	year, month, day := d.year, d.month, d.day
 	if year < 0 {
 		if year = 1970; f.dialect == Joda && (month > 0 || day > 0) {
@@ -295,13 +300,8 @@ func (d *date) time(f *DateFormat) (time.Time, bool) {
 	if hour < 0 {
 		hour = 12*d.half + d.hourOfHalf
 	}
-	zone := d.zone
-	if zone == nil {
-		zone = f.zone
-	}
 	t := time.Date(year, time.Month(month), day, hour, d.minute, d.seconds, d.nanos, zone)
-	shift := -time.Duration(d.offset) * time.Second
 	exact := hour < 24 && d.minute < 60 && d.seconds < 60 && (f.dialect == Joda || d.month < 0 || int(t.Month()) == d.month) && month >= 1 && month <= 12 &&
 		(d.yearDay >= 0 && d.yearDay <= 366 && t.Year() == year || d.yearDay < 0 && t.Day() == day && int(t.Month()) == month)
-	return t.Add(shift), exact
+	return t, exact
 }

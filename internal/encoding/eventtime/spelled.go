@@ -1,46 +1,33 @@
-package lineparse
+package eventtime
 
 import (
 	"strings"
 	"time"
-
-	"github.com/sluicehq/sluice/internal/encoding/eventtime"
 )
 
-// readSpelled reads the times whose order of day and month is beyond doubt, since they begin with
+// parseSpelled reads the times whose order of day and month is beyond doubt, since they begin with
 // the year or name the month:
 //
 //	05/Mar/2024:10:00:00 +0100       Mar  5 10:00:00            2024/03/05 10:00:00
 //	Tue, 05 Mar 2024 10:00:00 GMT    Mar 5, 2024 10:00:00 AM    Tue Mar 05 10:00:00.123456 2024
 //
-// A time without an offset is returned in eventtime.Wall, and one without a year in leapYear.
 // The time package would need an attempt for each layout, and allocates when one fails.
-func readSpelled(text string, zone *time.Location) (t time.Time, noYear, ok bool) {
+func parseSpelled(text string) (stamp, bool) {
 	d := spelled{rest: text, year: -1}
-	if !d.readDate() || !d.readClock() || !d.readTail() {
-		return t, false, false
+	if !d.readDate() {
+		return stamp{}, false
 	}
-	if noYear = d.year < 0; noYear {
+	if dateOnly := d.rest == "" && d.year >= 0; !dateOnly && (!d.readClock() || !d.readTail()) {
+		return stamp{}, false
+	}
+	if d.noYear = d.year < 0; d.noYear {
 		d.year = leapYear
 	}
 	if d.day > 28 && time.Date(d.year, time.Month(d.month), d.day, 0, 0, 0, 0, time.UTC).Day() != d.day {
-		return t, false, false
+		return stamp{}, false
 	}
-	in := eventtime.Wall
-	if d.hasOffset {
-		in = time.UTC
-	}
-	t = time.Date(d.year, time.Month(d.month), d.day, d.hour, d.minute, d.second-d.offset, d.nanos, in)
-	if d.hasOffset || d.zoneName == "" {
-		return t, noYear, true
-	}
-	// A name such as CST or IST has several meanings, so only those of the stated zone count.
-	for _, shift := range [...]time.Duration{0, -24 * time.Hour, 24 * time.Hour} {
-		if name, offset := t.Add(shift).In(zone).Zone(); name == d.zoneName {
-			return time.Date(d.year, time.Month(d.month), d.day, d.hour, d.minute, d.second-offset, d.nanos, time.UTC), noYear, true
-		}
-	}
-	return t, false, false
+	d.clock = time.Date(d.year, time.Month(d.month), d.day, d.hour, d.minute, d.second, d.nanos, time.UTC)
+	return d.stamp, true
 }
 
 // spelled is a time while it is read.
@@ -48,9 +35,7 @@ type spelled struct {
 	rest                        string
 	year, month, day            int
 	hour, minute, second, nanos int
-	hasOffset                   bool
-	offset                      int // seconds east
-	zoneName                    string
+	stamp
 }
 
 func (d *spelled) readDate() bool {
@@ -78,6 +63,9 @@ func (d *spelled) readDate() bool {
 	if d.skip("/-, "); d.year < 0 {
 		d.year = d.number(4, 4)
 	}
+	if d.year < 0 && leadingDigits(d.rest) == 2 && strings.HasPrefix(d.rest[2:], " ") { // as in RFC 822
+		d.year = twoDigitYear(d.number(2, 2))
+	}
 	d.skip(":-T, ")
 	return 1 <= d.month && d.month <= 12 && 1 <= d.day && d.day <= 31
 }
@@ -92,12 +80,7 @@ func (d *spelled) readClock() bool {
 		d.second = d.number(2, 2)
 		if d.take(".,") {
 			n := leadingDigits(d.rest)
-			for i := range 9 {
-				if d.nanos *= 10; i < n {
-					d.nanos += int(d.rest[i] - '0')
-				}
-			}
-			d.rest = d.rest[n:]
+			d.nanos, d.rest = nanosOf(d.rest[:n]), d.rest[n:]
 		}
 	}
 	return min(d.hour, d.minute, d.second) >= 0 && d.hour <= 23 && d.minute <= 59 && d.second <= 60
@@ -106,7 +89,9 @@ func (d *spelled) readClock() bool {
 // readTail reads AM or PM, the zone and the year, as far as they follow the clock.
 func (d *spelled) readTail() bool {
 	for d.skip(" "); d.rest != ""; d.skip(" ") {
-		switch word := d.word(); {
+		word := d.rest[:zoneNameLength(d.rest)]
+		d.rest = d.rest[len(word):]
+		switch {
 		case strings.EqualFold(word, "AM") || strings.EqualFold(word, "PM"):
 			if d.hour < 1 || d.hour > 12 {
 				return false
@@ -114,10 +99,13 @@ func (d *spelled) readTail() bool {
 			if d.hour %= 12; word[0]|0x20 == 'p' {
 				d.hour += 12
 			}
-		case word == "Z" || word == "UTC" || word == "GMT":
-			d.hasOffset = true
 		case word != "":
+			if d.zoneName != "" {
+				return false
+			}
 			d.zoneName = word
+		case d.rest[0] == '[' || d.rest[0] == '(': // the zone's name after its offset
+			return d.hasOffset || d.zoneName != ""
 		case d.rest[0] == '+' || d.rest[0] == '-':
 			if !d.readOffset() {
 				return false
