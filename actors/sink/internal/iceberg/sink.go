@@ -59,6 +59,7 @@ func New(s topologies.Settings, env api.Env) (api.Sink, error) {
 		return nil, err
 	}
 	set.catalog.Log, set.rows.Log, set.rows.Schemas = env.Log, env.Log, env.Schemas
+	set.rows.NoTime = &env.Counters.TimestampMissing
 	set.catalog.InUse = hasTablesAt(env.State, set.place())
 	c, err := catalog.Open(set.catalog)
 	if err != nil {

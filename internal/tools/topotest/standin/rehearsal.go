@@ -73,7 +73,7 @@ func (c *component) findSchema(property string) string {
 
 // icebergSink rehearses with new tables. Production's columns are unknown, so addColumns is left out.
 func icebergSink(c *component) {
-	c.rehearse("table mode input unwrap timeField headerColumns", map[string]string{"warehouse": "file://" + c.dir("real")})
+	c.rehearse("table mode input unwrap timeField timeZone headerColumns", map[string]string{"warehouse": "file://" + c.dir("real")})
 	swapForCollector(c)
 }
 

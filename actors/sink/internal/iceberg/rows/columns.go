@@ -23,7 +23,7 @@ var (
 	reservedNames = []string{
 		"_file", "_pos", "_deleted", "_spec_id", "_partition", "_row_id", "_last_updated_sequence_number",
 		"_change_type", "_change_ordinal", "_commit_snapshot_id",
-		KeyColumn, PartitionColumn, OffsetColumn, TimestampColumn, UnknownColumn,
+		KeyColumn, PartitionColumn, OffsetColumn, TimestampColumn, PartitionTimeColumn, UnknownColumn,
 	}
 	// changeNames are those of the record columns for Debezium.
 	changeNames = []string{SourceMsColumn, SourcePositionColumn, FilledColumn, "_op", "_source"}
@@ -38,6 +38,7 @@ type event struct {
 	key                          []byte
 	hasKey                       bool
 	partition, offset, timestamp number
+	partitionTime                number // in microseconds
 	sourceMs, sourcePosition     int64
 	unknown                      []byte // the JSON of the values without a column; nil without any
 	room                         []byte // for any text
@@ -151,6 +152,9 @@ func headerColumnName(header string) string { return "_" + columnname.Of(header)
 // recordColumns returns those that a table of ours has, with that on demand last.
 func recordColumns(o Options, f Format, upsert bool) []recordColumn {
 	columns := slices.Clone(commonColumns)
+	if !upsert {
+		columns = append(columns, partitionTimeColumn)
+	}
 	if f.Debezium && upsert {
 		columns = append(columns, upsertChangeColumns...)
 	} else if f.Debezium {

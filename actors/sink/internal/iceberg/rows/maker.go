@@ -41,6 +41,7 @@ type Maker struct {
 	initialMapping string
 
 	reader   reader
+	times    partitionTimes
 	event    event
 	versions func() ([]*datum.Type, error) // of event's schema
 	checker  parquet.Checker
@@ -55,6 +56,7 @@ func NewMaker(o Options, f Format, upsert bool) *Maker {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	m := &Maker{options: o, format: f, upsert: upsert, columns: recordColumns(o, f, upsert), reader: reader{input: o.Input, schemas: o.Schemas}}
 	m.ice = table.Iceberg{Frozen: !o.AddColumns, NextID: m.nextID, Names: m.takenNames}
+	m.times.init(o)
 	m.versions = func() ([]*datum.Type, error) {
 		return typed.Versions(context.Background(), o.Schemas, m.event.slab, m.event.index)
 	}
@@ -139,10 +141,14 @@ func (m *Maker) read(e *event) (op Op, err error) {
 	if err := m.keepTombstone(e); err != nil {
 		return op, err
 	}
+	whole := e.Value
 	if op, err = m.operation(&e.body); err != nil {
 		return op, err
 	}
 	e.readPosition()
+	if m.mapping.Columns[PartitionTimeColumn] != 0 {
+		m.readPartitionTime(e, whole)
+	}
 	if m.upsert && e.change.Op != 0 {
 		e.sourceMs, e.sourcePosition = e.change.Source.Position()
 	}

@@ -5,7 +5,10 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"time"
 
+	"github.com/sluicehq/sluice/internal/encoding/eventtime"
 	"github.com/sluicehq/sluice/internal/encoding/jsonscan"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/topologies"
@@ -24,14 +27,17 @@ const (
 // Options are the sink's settings for its rows. An empty Input or Unwrap is auto.
 type Options struct {
 	Input, Unwrap, TimeField string
+	TimeZone                 *time.Location // of TimeField; nil is UTC
 	HeaderColumns            []string
 	AddColumns               bool
 
 	Schemas *schema.Decoder // nil without a registry
 	Log     *slog.Logger    // may be nil
+	// NoTime counts the records without a time in their TimeField. It may be nil.
+	NoTime *atomic.Int64
 }
 
-// ReadOptions reads all but Schemas and Log, and reports mistakes with s.Fail.
+// ReadOptions reads all but Schemas, Log and NoTime, and reports mistakes with s.Fail.
 func ReadOptions(s topologies.Settings) Options {
 	o := Options{
 		Input:         choice(s, "input", auto, inputJSON, inputRegistry, inputConnect),
@@ -42,6 +48,10 @@ func ReadOptions(s topologies.Settings) Options {
 	}
 	if _, err := jsonscan.ParsePath(o.TimeField); err != nil && o.TimeField != "" {
 		s.Fail("timeField", err.Error())
+	}
+	var err error
+	if o.TimeZone, err = eventtime.Zone(strings.TrimSpace(s.String("timeZone"))); err != nil {
+		s.Fail("timeZone", err.Error())
 	}
 	taken := slices.Concat(reservedNames, changeNames)
 	for _, header := range o.HeaderColumns {

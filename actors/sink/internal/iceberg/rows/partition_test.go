@@ -6,11 +6,14 @@ import (
 	"fmt"
 	"math"
 	"reflect"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/apache/iceberg-go"
 
 	"github.com/sluicehq/sluice/internal/schema"
+	"github.com/sluicehq/sluice/internal/testing/timecases"
 )
 
 func (s *sink) partitionOf(body string) any {
@@ -27,19 +30,64 @@ func TestANewTableIsPartitionedByDay(t *testing.T) {
 	if got := upserts(t).partitionOf(`{}`); got != nil {
 		t.Errorf("an upsert has the partition %v", got)
 	}
-	s := newSink(t, Options{AddColumns: true, TimeField: "log.@time"})
-	s.mustRefuse(`{"a":1}`, "timeField log.@time", "no such field")
-	s.mustRefuse(`{"log":{"@time":1}}`, "would be a long")
-	s.mustLand(`{"log":{"@time":"2026-01-31T12:00:00Z"}}`, `log={"time":"2026-01-31T12:00:00Z"}`)
-	for text, want := range map[string]any{
-		`"1970-01-01T00:00:00Z"`: iceberg.Date(0), `"1969-12-31T23:59:59.999999Z"`: iceberg.Date(-1), `"1969-12-31T00:00:00Z"`: iceberg.Date(-1),
-		`"infinity"`: iceberg.Date(math.MaxInt64 / dayMicros), `"-infinity"`: iceberg.Date(-math.MaxInt64/dayMicros - 1), `null`: nil, `7`: nil,
+}
+
+func TestATimeFieldInAnyFormGivesTheDay(t *testing.T) {
+	const ofRecord = iceberg.Date(1800000000 / 86400)
+	var missed atomic.Int64
+	for text, want := range map[string]iceberg.Date{
+		`"1970-01-01T00:00:00Z"`: 0, `"1969-12-31T23:59:59.999999Z"`: -1, `"1969-12-31"`: -1, `1709632800000`: 19787,
+		`"infinity"`: ofRecord, `null`: ofRecord, `true`: ofRecord, `{"a":1}`: ofRecord,
 	} {
+		s := newSink(t, Options{AddColumns: true, TimeField: "log.@time", NoTime: &missed})
 		if got := s.partitionOf(`{"log":{"@time":` + text + `}}`); got != want {
 			t.Errorf("the day of %s is %v, want %v", text, got, want)
 		}
 	}
-	s.mustLand(`{"log_time_day":1}`, `log={"time":null} log_time_day_2=1`)
+	if missed.Load() != 4 {
+		t.Errorf("counted %d records without a time, want 4", missed.Load())
+	}
+}
+
+func TestATimeFieldIsReadAsEverywhereElse(t *testing.T) {
+	for _, c := range timecases.All {
+		if c.Format != "" {
+			continue
+		}
+		s := newSink(t, Options{AddColumns: true, TimeField: "ts", TimeZone: c.Location(t)})
+		want := c.Instant(t, time.UnixMilli(1800000000000))
+		day := s.partitionOf(`{"ts":` + c.JSON() + `}`)
+		if got := s.maker.event.partitionTime.value; got != want.UnixMicro() || day != iceberg.Date(want.UTC().Truncate(24*time.Hour).Unix()/86400) {
+			t.Errorf("%v: got %v in the partition %v", c, time.UnixMicro(got).UTC(), day)
+		}
+	}
+}
+
+func TestATimeFieldKeepsItsOwnColumnAndMayBeRemoved(t *testing.T) {
+	s := newSink(t, Options{AddColumns: true, TimeField: "ts"})
+	write := withSchemas(t, s, schema.Definition{Type: schema.Avro, Text: `{"type":"record","name":"r","fields":[{"name":"ts","type":"long"}]}`})
+	got := s.partitionOf(write(1, `{"ts":1709632800000}`))
+	if ts, _ := s.schema.FindFieldByName("ts"); got != iceberg.Date(19787) || !ts.Type.Equals(iceberg.Int64Type{}) {
+		t.Errorf("the day is %v, and the column %v", got, ts)
+	}
+	s.restart()
+	s.options.TimeField = ""
+	if got := s.partitionOf(write(1, `{"ts":1709632800000}`)); got != iceberg.Date(1800000000/86400) {
+		t.Errorf("without timeField the day is %v, want that of the record", got)
+	}
+}
+
+func TestATableThatIsPartitionedByItsTimeFieldGoesOn(t *testing.T) {
+	s := appends(t)
+	s.partitionOf(`{"ts":"2024-03-01T10:00:00Z"}`)
+	ts, _ := s.schema.FindFieldByName("ts")
+	s.spec = iceberg.NewPartitionSpec(iceberg.PartitionField{SourceIDs: []int{ts.ID}, FieldID: 1000, Name: "ts_day", Transform: iceberg.DayTransform{}})
+	s.restart()
+	s.options.TimeField = "ts"
+	got := s.partitionOf(`{"ts":"2024-03-05T10:00:00Z"}`)
+	if _, added := s.schema.FindFieldByName(PartitionTimeColumn); got != iceberg.Date(19787) || added {
+		t.Errorf("the day is %v, in the table %v", got, s.schema)
+	}
 }
 
 func TestATimeFieldMayBeOneOfAJSONSchema(t *testing.T) {

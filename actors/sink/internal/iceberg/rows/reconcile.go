@@ -148,7 +148,7 @@ func (m *Maker) needs(c recordColumn) bool { return m.upsert && !c.asked && !c.i
 func (m *Maker) addRecordColumns(to *mapping) error {
 	for _, c := range m.columns {
 		switch {
-		case to.Columns[c.name] != 0, c.isOnDemand():
+		case to.Columns[c.name] != 0, c.isOnDemand(), c.name == PartitionTimeColumn && !m.times.creating:
 		case m.ice.Frozen && m.needs(c):
 			return fmt.Errorf("upserts need the column %s of type %s: add it, or set addColumns = true or mode = append", c.name, c.types[0])
 		case !m.ice.Frozen && (m.upsert || c.asked || !to.Foreign):

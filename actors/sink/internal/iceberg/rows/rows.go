@@ -22,6 +22,7 @@ const (
 	PartitionColumn      = "_topic_partition"
 	OffsetColumn         = "_offset"
 	TimestampColumn      = "_timestamp"
+	PartitionTimeColumn  = "_partition_time"
 	SourceMsColumn       = "_source_ms"
 	SourcePositionColumn = "_source_position"
 	UnknownColumn        = "_unknown"
