@@ -192,6 +192,21 @@ func (c *Clock) inRange(count int64) bool {
 	return m.infinite == 0 && firstSecond <= m.seconds && m.seconds <= lastSecond
 }
 
+// The first and the last microsecond that DuckDB reads, in 290309 BC and 294247.
+const firstMicros, lastMicros = -9223372022400000000, math.MaxInt64 - 1
+
+// IsReadable reports whether readers take count in a column of Parquet's types for times.
+func (c *Clock) IsReadable(count int64) bool {
+	switch {
+	case c.Family == TimeOfDay:
+		return c.inRange(count)
+	case c.Unit == Day, c.Unit == time.Nanosecond, c.Infinite(count) != 0:
+		return true
+	}
+	micros := c.Unit.Microseconds() // in which readers count
+	return firstMicros/micros <= count && count <= lastMicros/micros
+}
+
 // checkUnit refuses a count that was most likely meant in another unit.
 func (c *Clock) checkUnit(count int64) error {
 	const slack = 3 * daySeconds // for those years' ends in any zone, and in the Julian calendar

@@ -25,7 +25,7 @@ type Conversion func(dst []byte, v Value, to *Type) ([]byte, Fit)
 // Copies reports whether every datum of the scalar from is also the same value of to.
 func Copies(from, to *Type) bool {
 	switch {
-	case to.Clock != nil && from.Clock != to.Clock, from.IsDecimal() != to.IsDecimal():
+	case to.Bounded, to.Clock != nil && from.Clock != to.Clock, from.IsDecimal() != to.IsDecimal():
 		return false
 	case from.IsDecimal() && (from.Scale != to.Scale || from.Precision > to.Precision):
 		return false
@@ -47,7 +47,7 @@ func ConversionOf(from, to *Type) Conversion {
 	case to.Lenient && goesByText(from, to):
 		return ConvertByText
 	case from.Clock != nil && to.Clock != nil && !to.Clock.includes(from.Clock):
-	case from.Clock != nil && to.Clock != nil && from.isInteger() && to.Kind == Long && from.Clock.Unit == time.Millisecond && to.Clock.Unit == time.Microsecond:
+	case from.Clock != nil && to.Clock != nil && from.isInteger() && to.Kind == Long && from.Clock.Unit == time.Millisecond && to.Clock.Unit == time.Microsecond && !to.Bounded:
 		return millisToMicros
 	case to.Clock != nil && (from.Clock != nil || from.Kind == String):
 		return convertTime
@@ -55,6 +55,8 @@ func ConversionOf(from, to *Type) Conversion {
 		return convertText
 	case to.Numbers != nil && (from.isInteger() || from.Kind == Boolean), numeric && (to.isNumber() || to.Kind == Boolean):
 		return convertNumber
+	case to.Kind == String && from.Clock != nil && from.Clock.Family == TimeOfDay: // whose JSON is only its count
+		return ConvertToText
 	case to.Lenient:
 		return ConvertByText
 	case to.Kind == String:
@@ -87,7 +89,7 @@ func convertTime(dst []byte, v Value, to *Type) ([]byte, Fit) {
 		return dst, NoFit
 	}
 	count, fit := to.Clock.count(m)
-	if fit == Rounded && to.Form == Unrounded {
+	if fit == Rounded && to.Form == Unrounded || to.Bounded && !to.Clock.IsReadable(count) {
 		return dst, NoFit
 	}
 	return binary.AppendVarint(dst, count), max(fit, exactIf(to.holds(count)))

@@ -100,6 +100,8 @@ type Type struct {
 	Written *Type
 	// Was, if set, is the type that a String has been widened from. A Conversion goes by way of it.
 	Was *Type
+	// Bounded says that a Conversion to this time gives only counts for which Clock.IsReadable holds.
+	Bounded bool
 	// Lenient marks the type of a column that somebody else has chosen. It takes whatever spells
 	// one of its values, and a timestamp without a zone is in UTC. See lenient.go.
 	Lenient bool

@@ -17,6 +17,9 @@ type avroTypes struct {
 // connectName is the property in which Kafka Connect's converters name a logical type.
 const connectName = "connect.name"
 
+// connectScale takes the scale of Connect's decimal past the library, if it is negative or above the precision.
+const connectScale = "connect.scale"
+
 func (b avroTypes) of(from *avroType) *datum.Type {
 	if from.Type == "union" {
 		branches := make([]*datum.Type, len(from.Branches))
@@ -37,6 +40,9 @@ func (b avroTypes) of(from *avroType) *datum.Type {
 	}
 	_ = t.Kind.UnmarshalText([]byte(from.Type)) // link has left no other names
 	t.Annotation, _ = from.Props[connectName].(string)
+	if scale, ok := from.Props[connectScale].(int64); ok && -datum.MaxDigits <= scale && scale <= datum.MaxDigits {
+		t.Form, t.Scale = datum.Base64, int(scale)
+	}
 	switch clock := datum.ClockNamed(from.LogicalType); {
 	case clock != nil && clock.Kind == t.Kind:
 		t.Clock = clock

@@ -128,6 +128,8 @@ func (p *avroPrinter) typeProperties(o object) object {
 		return o.only("logicalType", connectName)
 	case validDecimal(o):
 		return append(object{{"logicalType", "decimal"}, {"precision", o.int("precision")}, {"scale", o.int("scale")}}, o.only(connectName)...)
+	case valueOf[string](o, connectName) == ConnectDecimal:
+		return append(object{{connectScale, o.int("scale")}}, o.only(connectName)...)
 	}
 	return nil
 }

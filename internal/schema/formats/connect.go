@@ -7,8 +7,16 @@ import (
 	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 
-// ConnectDecimal is the name of Kafka Connect's decimal.
-const ConnectDecimal = "org.apache.kafka.connect.data.Decimal"
+// The annotations of Kafka Connect's types that need more than a name.
+const (
+	// ConnectDecimal has the form datum.Base64 if its scale is known. Where Avro forbids that
+	// scale, the type has no precision, and so is plain bytes.
+	ConnectDecimal = "org.apache.kafka.connect.data.Decimal"
+	// ConnectBytes is for a string of a JSON Schema that has bytes in base64.
+	ConnectBytes = "connect.bytes"
+	// VariableDecimal is Debezium's record for a number whose values each have their own scale.
+	VariableDecimal = "io.debezium.data.VariableScaleDecimal"
+)
 
 // ConnectTypes reads the schemas that Kafka Connect's JsonConverter writes beside each payload.
 // The zero value is ready. It is not safe for concurrent use.

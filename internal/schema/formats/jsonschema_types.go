@@ -61,6 +61,9 @@ func (b jsonTypes) of(s *jsonschema.Schema) *datum.Type {
 		t.Kind, t.Inferred = datum.String, true
 	case s.Types == nil || len(types) == 1:
 		t.Inferred = len(parts) > 0
+		if s.Title == VariableDecimal {
+			t.Annotation = s.Title
+		}
 		if b.object(t, s); t.Kind == datum.JSON {
 			for _, part := range parts {
 				t.Branches = append(t.Branches, b.of(part))
@@ -120,8 +123,11 @@ func (b jsonTypes) annotate(t *datum.Type, s *jsonschema.Schema) {
 	} else if !strings.Contains(s.Title, ".") {
 		t.Annotation = ""
 	}
-	if t.Annotation == ConnectDecimal {
+	switch {
+	case t.Annotation == ConnectDecimal:
 		setConnectDecimal(t, valueOf[object](b.source(s), "connect.parameters"))
+	case t.Kind == datum.String && valueOf[string](b.source(s), "connect.type") == "bytes":
+		t.Annotation = ConnectBytes
 	}
 }
 

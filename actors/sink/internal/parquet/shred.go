@@ -8,7 +8,6 @@ import (
 	"math"
 	"math/big"
 	"slices"
-	"time"
 	"unicode/utf8"
 
 	"github.com/sluicehq/sluice/internal/schema/datum"
@@ -208,13 +207,13 @@ func (s *shredder) leaf(n *node) ([]byte, error) {
 		return append(s.scratch[:0], n.symbols[v]...), nil
 	case n.kind == datum.Int && (v < math.MinInt32 || v > math.MaxInt32):
 		return nil, fmt.Errorf("want a 32-bit integer, got %d", v)
-	case n.clock != nil:
+	case n.clock != nil && n.storedAs != asText:
 		v, err = storedTime(n.clock, v)
 	}
 	switch {
 	case n.storedAs == asText:
 		s.text = n.clock.AppendText(s.text[:0], v)
-		return s.text, err
+		return s.text, nil
 	case n.storedAs == asMicros && n.clock.Infinite(v) == 0:
 		v *= 1000 // storedTime has left room
 	}
@@ -227,16 +226,15 @@ func (s *shredder) leaf(n *node) ([]byte, error) {
 
 // storedTime refuses a count on which a reader would fail the whole query, and gives "infinity" one spelling.
 func storedTime(c *datum.Clock, count int64) (int64, error) {
-	const maxMicros = 9.2e18 // readers count in microseconds: about 290,000 years
 	switch sign := c.Infinite(count); {
 	case sign != 0:
 		return sign * c.Infinity(), nil
-	case c.Family == datum.TimeOfDay && (count < 0 || count > int64(datum.Day/c.Unit)):
+	case c.IsReadable(count):
+		return count, nil
+	case c.Family == datum.TimeOfDay:
 		return 0, errors.New("a time of day must be between 00:00:00 and 24:00:00")
-	case c.Kind == datum.Long && c.Unit > time.Nanosecond && max(count, -count) > maxMicros/c.Unit.Microseconds():
-		return 0, fmt.Errorf("%d is more than 290,000 years from now: check its unit", count)
 	}
-	return count, nil
+	return 0, fmt.Errorf("%d is more than 290,000 years from now: check its unit", count)
 }
 
 func (s *shredder) bytes(n *node, size int64) ([]byte, error) {

@@ -53,9 +53,3 @@ func (n *node) hasIDs() bool {
 	}
 	return n.id != 0 || n.key.hasIDs() || n.items.hasIDs()
 }
-
-// AppendTimeText appends the text that a strict file has for a time of day or a timestamp in nanoseconds.
-func AppendTimeText(dst []byte, c *datum.Clock, count int64) ([]byte, error) {
-	count, err := storedTime(c, count)
-	return c.AppendText(dst, count), err
-}

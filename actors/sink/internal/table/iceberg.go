@@ -31,7 +31,7 @@ func (o *Options) frozen() bool { return o.Iceberg != nil && o.Iceberg.Frozen }
 // Restore continues from an earlier Columns.Stored, or from "". edit, which may be nil, brings the
 // columns in line with the Iceberg schema.
 func (s *Set) Restore(stored string, edit func(root *Column) error) (*Columns, error) {
-	t, err := decodeTable([]byte(cmp.Or(stored, "{}")))
+	t, err := decodeTable([]byte(stored))
 	if err != nil {
 		return nil, fmt.Errorf("read the table's mapping: %w", err)
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
+	"github.com/sluicehq/sluice/actors/sink/internal/widen"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 	"github.com/sluicehq/sluice/internal/schema/formats"
 )
@@ -25,27 +26,67 @@ var (
 	jsonTexts    = map[string]string{"date-time": "timestamp-micros", "date": "date"}
 )
 
+// nanoTime counts Debezium's NanoTime. Avro has no such logical type, so its column is text.
+var nanoTime = &datum.Clock{Name: "time-nanos", Kind: datum.Long, Unit: time.Nanosecond, Family: datum.TimeOfDay}
+
 // interpret gives t, which is a new copy, the meaning that its Annotation names, if the options ask for that.
-func (o *Options) interpret(t *datum.Type) {
+func (o *Options) interpret(t *datum.Type, allTypes bool) {
 	switch {
 	case t.Clock != nil:
 	case t.Kind == datum.String && o.JSONTimes && jsonTexts[t.Annotation] != "":
 		t.Clock = datum.ClockNamed(jsonTexts[t.Annotation])
 	case !o.ConnectTypes:
+	case t.Annotation == formats.ConnectDecimal && t.Form == datum.Base64:
+		t.Kind = datum.Bytes // a JSON Schema calls it a number or a string
 	case t.Kind == datum.String:
 		t.Clock = datum.ClockNamed(connectTexts[t.Annotation])
 	case t.Kind == datum.Int, t.Kind == datum.Long:
 		t.Clock = datum.ClockNamed(connectCounts[t.Annotation])
-	case t.Annotation == formats.ConnectDecimal && t.Form == datum.Base64:
-		t.Kind = datum.Bytes // a JSON Schema calls it a number
-	case t.Annotation == variableDecimal, t.Name == variableDecimal, t.Name == "confluent.type.Decimal":
+	case t.Annotation == formats.VariableDecimal, t.Name == formats.VariableDecimal, t.Name == "confluent.type.Decimal":
 		if hasField(t, "scale", datum.Int) && hasField(t, "value", datum.Bytes) {
 			t.Form = datum.VariableDecimal
 		}
 	}
+	if o.ConnectTypes && allTypes {
+		interpretMore(t)
+	}
 }
 
-const variableDecimal = "io.debezium.data.VariableScaleDecimal"
+// interpretMore is for the types that releases up to 65756b96 have read otherwise.
+func interpretMore(t *datum.Type) {
+	switch {
+	case t.Annotation == "io.debezium.time.NanoTime" && t.Kind == datum.Long && t.Clock == nil:
+		t.Clock = nanoTime
+	case t.Annotation == formats.ConnectBytes:
+		t.Kind = datum.Bytes
+	case t.Annotation == formats.ConnectDecimal && t.Form == datum.Base64 && t.Precision == 0:
+		t.Precision = datum.MaxDigits
+	case t.Annotation == formats.VariableDecimal && hasField(t, "scale", datum.Long) && hasField(t, "value", datum.String): // in a JSON Schema
+		t.Form = datum.VariableDecimal
+	case unqualified(t.Name) == unqualified(formats.VariableDecimal) && hasField(t, "scale", datum.Int) && hasField(t, "value", datum.Bytes): // Protobuf drops the namespace
+		t.Form = datum.VariableDecimal
+	}
+	// With 38 digits, MySQL's DECIMAL(65,30) would end at 100 million.
+	if t.IsDecimal() && t.Scale > variableScale && max(t.Precision, t.Scale) > parquet.MaxPrecision {
+		t.Annotation = decimalText
+	}
+}
+
+// decimalText is the Annotation of a decimal whose column is text from the start.
+const decimalText = "decimal as text"
+
+// mayExceed reports whether a database's time can be one that readers refuse in c: MySQL's TIME
+// goes beyond a day, and PostgreSQL's milliseconds go beyond the microseconds in which readers count.
+func (o *Options) mayExceed(c *column, t *datum.Type) bool {
+	clock := datum.ClockNamed(c.Clock)
+	switch {
+	case !o.ConnectTypes, clock == nil, t.Clock == nil:
+		return false
+	case clock.Family == datum.TimeOfDay:
+		return c.Given || o.inFiles(c.typ()) != widen.Text
+	}
+	return clock.Unit == time.Millisecond
+}
 
 func hasField(t *datum.Type, name string, kind datum.Kind) bool {
 	if t = t.FieldType(name); t == nil {
@@ -62,6 +103,8 @@ const variableScale = 18
 func (o *Options) scalarColumn(t *datum.Type) *column {
 	const most = parquet.MaxPrecision
 	switch {
+	case t.Clock == nanoTime, t.Annotation == decimalText:
+		return &column{Kind: datum.String}
 	case t.Clock != nil && t.Kind == datum.Record: // nanoseconds would end in 2262
 		return &column{Kind: datum.Long, Clock: "timestamp-micros"}
 	case t.Clock != nil && t.Clock.Unit == time.Millisecond && o.Iceberg != nil:

@@ -130,6 +130,7 @@ func (m matcher) scalar(c *column, from *datum.Type) *datum.Type {
 	if c.Clock != "" && !c.Given && m.options.ConnectTypes { // a copy of a database has all its digits
 		t.Form = datum.Unrounded
 	}
+	t.Bounded = m.options.mayExceed(c, from)
 	if c.Was != nil && m.wentInto(*c.Was, from) {
 		t.Was = &datum.Type{Kind: c.Was.Kind, Clock: datum.ClockNamed(c.Was.Clock), Precision: c.Was.Precision, Scale: c.Was.Scale}
 	} else if c.Kind == datum.String {

@@ -12,8 +12,9 @@ func unqualified(name string) string { return name[strings.LastIndexByte(name, '
 
 // renamer copies the types of one schema with their stable names, and adds new names to known.
 type renamer struct {
-	options *Options
-	known   *namedTypes
+	options  *Options
+	known    *namedTypes
+	allTypes bool // see table.AllTypes
 	// history returns the names in all versions of the subject: an alias may stand only in a
 	// version that has no records.
 	history func() namedTypes
@@ -49,7 +50,7 @@ func (r *renamer) copy(from *datum.Type) *datum.Type {
 	}
 	t := new(*from)
 	r.copies[from], r.fields = t, r.fields+len(from.Fields)
-	r.options.interpret(t)
+	r.options.interpret(t, r.allTypes)
 	fields := slices.Clone(from.Fields)
 	if from.Name != "" {
 		n := r.identify(from)

@@ -36,6 +36,9 @@ type table struct {
 	Sorted bool `json:"sorted,omitempty"`
 	// Numbered says that a schema has chosen field ids, which files then have in a strict lake too.
 	Numbered bool `json:"numbered,omitempty"`
+	// AllTypes is false in a table that a release up to 65756b96 has begun. Some of Connect's types
+	// have other columns there, which must keep their meaning: see interpretMore.
+	AllTypes bool `json:"allTypes,omitempty"`
 	// Unmapped says that a row has had values without a column.
 	Unmapped  bool                  `json:"unmapped,omitempty"`
 	Members   int                   `json:"members"` // see datum.GetsColumns
@@ -59,7 +62,8 @@ type Columns struct {
 
 func decodeTable(text []byte) (*table, error) {
 	t := &table{Version: storedVersion, Spellings: map[string][]spelling{}}
-	if text == nil {
+	if len(text) == 0 {
+		t.AllTypes = true
 		return t, nil
 	}
 	if err := json.Unmarshal(text, t); err != nil {

@@ -1,10 +1,8 @@
 package rows
 
 import (
-	"fmt"
 	"slices"
 
-	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 )
@@ -54,7 +52,7 @@ func valueConformer(c *table.Column, to *datum.Type, path string) conformer {
 	case c.Items != nil:
 		return itemsConformer(c.Kind, newConformer(c.Items, to.Items, path+"[]"))
 	case c.IsTimeText():
-		return timeConformer(datum.ClockNamed(c.Clock), path)
+		return timeConformer(datum.ClockNamed(c.Clock))
 	case c.Kind == datum.Fixed && c.Precision > 0:
 		size := c.Size
 		return func(dst, data []byte) (_, _ []byte, _ error) {
@@ -115,14 +113,10 @@ func itemsConformer(kind datum.Kind, item conformer) conformer {
 	}
 }
 
-func timeConformer(clock *datum.Clock, path string) conformer {
+func timeConformer(clock *datum.Clock) conformer {
 	return func(dst, data []byte) (_, _ []byte, _ error) {
 		var room [40]byte
 		count, rest := datum.CutLong(data)
-		text, err := parquet.AppendTimeText(room[:0], clock, count)
-		if err != nil {
-			return dst, nil, fmt.Errorf("column %s: %w", path, err)
-		}
-		return datum.AppendBytes(dst, text), rest, nil
+		return datum.AppendBytes(dst, clock.AppendText(room[:0], count)), rest, nil
 	}
 }
