@@ -121,7 +121,10 @@ func keepsDigits(f float64, number []byte) bool {
 		return bytes.Equal(number, strconv.AppendFloat(printed[:0], f, 'f', 0, 64))
 	}
 	digits := significant(room[:0], number)
-	return bytes.Equal(digits, significant(again[:0], strconv.AppendFloat(printed[:0], f, 'e', len(digits)-1, 64)))
+	if bytes.Equal(digits, significant(again[:0], strconv.AppendFloat(printed[:0], f, 'e', len(digits)-1, 64))) {
+		return true
+	}
+	return printsAs(f, 64, number) // the shortest text of a power of two need not be the nearest
 }
 
 // printsAs reports whether the shortest text of a float has the digits of the number that it is parsed from.
