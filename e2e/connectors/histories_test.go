@@ -2,7 +2,9 @@ package connectors
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -171,10 +173,11 @@ func runHistories(t *testing.T, target historyTarget, seed uint64, count int, en
 			m.Kill()
 			m.Start()
 		} else {
+			rows := records
 			for _, agent := range target.agents {
-				mustHaveNoDeadLetters(t, m, agent+"/files")
+				rows -= countChangesOfShape(t, m, agent+"/files")
 			}
-			target.untilReadable(t, filepath.Join(m.C.Dir, "lake"), records)
+			target.untilReadable(t, filepath.Join(m.C.Dir, "lake"), rows)
 			m.Stop()
 		}
 		_, _ = fmt.Fprintln(resume)
@@ -215,6 +218,34 @@ func untilInTables(t *testing.T, warehouse string, records int64) {
 		tables, _ := filepath.Glob(filepath.Join(warehouse, "*_*")) // the pattern is valid
 		return hasRecords(records, tables...)
 	})
+}
+
+// countChangesOfShape counts the records in a queue, each once. It fails if one is there for another reason.
+func countChangesOfShape(t *testing.T, m *harness.Member, queue string) int64 {
+	t.Helper()
+	records := map[string]bool{}
+	for cursor := ""; ; {
+		var page struct {
+			Next    string
+			Letters []struct {
+				Reason  string
+				Headers map[string]string
+			}
+		}
+		status, body, _ := strings.Cut(m.Is().Get("/api/v1/dlq/letters?queue="+queue+"&cursor="+url.QueryEscape(cursor)), "\n")
+		if !strings.HasPrefix(status, "404") { // a queue begins with its first letter
+			harness.Must(t, json.Unmarshal([]byte(body), &page))
+		}
+		for _, letter := range page.Letters {
+			records[letter.Headers["topic"]+"/"+letter.Headers["offset"]] = true
+			if !strings.Contains(letter.Reason, "give the field a new name") {
+				t.Errorf("%s has a dead letter with %v: %s", queue, letter.Headers, letter.Reason)
+			}
+		}
+		if cursor = page.Next; cursor == "" {
+			return int64(len(records))
+		}
+	}
 }
 
 func mustHaveNoDeadLetters(t *testing.T, m *harness.Member, queue string) {

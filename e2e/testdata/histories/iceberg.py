@@ -30,13 +30,13 @@ def is_promotion(old, new):
 
 
 def check_schemas(table):
-    """Each schema keeps the fields of the one before, with their names, and promotes only as Iceberg allows."""
+    """Each schema keeps the names of the one before. A field keeps its id only if Iceberg allows its change."""
     before = {}
     for _, schema in sorted(table.schemas().items()):
-        fields = index_by_id(schema)
-        for id_, old in before.items():
-            new = fields.get(id_)
-            if not new or new.name != old.name or not has_type_or_promotion(old.field_type, new.field_type):
+        fields = {schema.find_column_name(id_): f for id_, f in index_by_id(schema).items()}
+        for name, old in before.items():
+            new = fields.get(name)
+            if not new or (new.field_id == old.field_id) != has_type_or_promotion(old.field_type, new.field_type):
                 raise Mismatch(f"schema {schema.schema_id} has made {new} of {old}")
         before = fields
 

@@ -80,7 +80,7 @@ class History:
     def check_iceberg(self, lake):
         import iceberg  # only its peer has pyiceberg
 
-        oracle.check_rows(self.values, iceberg.check(lake / self.topic.replace("-", "_"), self.rng), oracle.ICEBERG)
+        oracle.check_rows(self.values, iceberg.check(lake / self.topic.replace("-", "_"), self.rng), strict=True)
 
     def check_lake(self, lake):
         files = sorted(map(str, (lake / self.topic).rglob("*.parquet")))

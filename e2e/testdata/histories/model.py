@@ -20,6 +20,7 @@ class Identity:
     reused: bool = False
     accepted: bool = False  # of a type: the registry has taken a version with it
     symbols: dict = field(default_factory=dict)  # of the root: the number of each symbol of all enums
+    forms: dict = field(default_factory=dict)  # of the root: by each name of a field, all that Type.forms has said of it
 
     def __deepcopy__(self, _):
         return self
@@ -62,15 +63,21 @@ class Type:
                     waiting.append(child)
         return list(found)
 
+    def forms(self):
+        """Returns for each of its values the lists and maps around it, and then "record" or the column of a scalar."""
+        if self.kind in ("union", "list", "map"):
+            around = () if self.kind == "union" else (self.kind,)
+            return {(*around, *form) for part in self.branches() for form in part.forms()}
+        return {("record" if self.kind == "record" else self.column,)}
+
     def columns(self):
         """Returns what its column may be, inside any lists and maps."""
         if self.kind == "record":
             return {"record", "json"} if not self.fields or self in self.descendants() else {"record"}
         if self.column:
             return {self.column}
-        if len(self.branches()) != 1:  # a column from before the union follows its branch's promotions
-            inside = [t.identity.columns for t in self.descendants() if t.kind in ("integer", "real", "decimal")]
-            return {"json"}.union(*(columns for columns in inside if len(columns) > 1))
+        if len(self.branches()) != 1:
+            return {"json"}
         return self.branches()[0].columns() | ({"json"} if self.kind == "union" and len(self.parts) == 1 else set())
 
 
@@ -220,6 +227,8 @@ class Format:
                     self.root.identity.symbols[f.name] = f.number
                 if f.type:
                     f.identity.columns |= f.type.columns()
+                    for name in f.identity.names:
+                        self.root.identity.forms.setdefault(name, set()).update(f.type.forms())
                     if wide and any(part.kind in ("record", "list", "map") for part in [f.type, *f.type.parts]):
                         f.identity.columns.add("json")
 

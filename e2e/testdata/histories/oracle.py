@@ -1,7 +1,8 @@
 """Decides whether rows hold the values that were written, by the rules of docs/pipelines/tables.md.
 
 It does not predict the table. For each field it looks for one column that holds the field's values
-in all rows, and at the end no cell and no member of _unknown may be left over.
+in all rows, and at the end no cell and no member of _unknown may be left over. A record may lack its
+row only if one of its fields has had another shape.
 
 The check functions take all the cells of one column, or of one place inside a JSON column. They raise
 Mismatch, or return the members of _unknown that they account for, as (offset, path).
@@ -13,15 +14,13 @@ import re
 from collections import defaultdict
 from datetime import datetime, timedelta
 from decimal import Decimal
-from fractions import Fraction
 from typing import NamedTuple
 
 from model import Field, Identity, Type
 from readers import ITEMS, NUMBERS, TIMES, Column, Mismatch, column_of, same, unique, unit_of
-from values import EPOCH, SECOND, UNITS, Value, count_of, float32
+from values import DAY, EPOCH, SECOND, UNITS, Value, count_of, float32
 
 PARSED = Column("parsed", "JSON")  # a place inside a JSON text
-ICEBERG = "iceberg"  # as strict, and with fewer promotions
 TEXTS = ("string", "bytes", "enum")
 NOT_FINITE = {"NaN": math.nan, "Infinity": math.inf, "-Infinity": -math.inf}
 
@@ -32,8 +31,8 @@ class Cell(NamedTuple):
     column: Column
     offset: int
     unknown: dict  # of its row
-    symbols: dict  # see Identity
-    strict: bool | str  # its lake, or ICEBERG
+    root: Identity
+    strict: bool  # its lake; an Iceberg table is strict too
     steps: tuple = ()
     reused: bool = False  # its column may have been made for another field
 
@@ -42,7 +41,7 @@ class Cell(NamedTuple):
         return ".".join(self.steps)
 
     def child(self, step, written, read, column):
-        return Cell(written, read, column, self.offset, self.unknown, self.symbols, self.strict, (*self.steps, str(step)), self.reused)
+        return Cell(written, read, column, self.offset, self.unknown, self.root, self.strict, (*self.steps, str(step)), self.reused)
 
     def require(self, holds, problem):
         if not holds:
@@ -59,17 +58,60 @@ def parse(text):
 
 
 def check_rows(written, rows, strict):
-    if (offsets := [row["_offset"] for row, _ in rows]) != list(range(len(written))):
-        raise Mismatch(f"{len(written)} records were written, and the lake has the offsets {offsets}")
+    root = written[0].type.identity
+    for f, value in (pair for record in written for pair in members(record)):
+        if not f.declared or any("json" in form for form in f.type.forms()):
+            for name in f.identity.names:
+                root.forms.setdefault(name, set()).update(forms_of(value))
+    offsets = [row["_offset"] for row, _ in rows]
+    if offsets != sorted(set(offsets) & set(range(len(written)))):
+        raise Mismatch(f"{len(written)} records were written, and the table has the offsets {offsets}")
+    for offset in set(range(len(written))) - set(offsets):
+        if not any(value and has_several_shapes(f, root) for f, value in members(written[offset])):
+            raise Mismatch(f"row {offset} is missing, though none of its fields has had another shape: {written[offset]!r:.400}")
     cells = []
-    for value, (row, column) in zip(written, rows, strict=True):
+    for row, column in rows:
         body = dict(row)
         offset, unknown = body.pop("_offset"), parse(body.pop("_unknown", None) or "{}")
-        cells.append(Cell(value, body, column, offset, unknown, value.type.identity.symbols, strict))
+        cells.append(Cell(written[offset], body, column, offset, unknown, root, strict))
     used = check_records(cells)
     for c in cells:
         left = {path: v for path, v in c.unknown.items() if (c.offset, path) not in used and v is not None}
         c.require(not left, f"_unknown also has {left}")
+
+
+def contents(value):
+    """Returns a value without its union, and JSON without a schema as a Value."""
+    value = branch_of(value)
+    return typed(value.data) if value and value.type.kind == "json" else value
+
+
+def members(value):
+    """Yields the fields within a value at all levels, each with its value."""
+    value = contents(value)
+    if value and value.type.kind == "record":
+        for f, member in value.data.items():
+            yield f, member
+            yield from members(member)
+    elif value and value.type.kind in ("list", "map"):
+        for item in value.data.values() if value.type.kind == "map" else value.data:
+            yield from members(item)
+
+
+def forms_of(value):
+    """Is Type.forms for the one value."""
+    value = contents(value)
+    if value and value.type.kind == "list":
+        return {("list", *form) for item in value.data for form in forms_of(item)} or {("list", "any")}
+    return {("record" if value.type.kind in ("record", "map") else "any",)} if value else set()
+
+
+def forms_of_field(f, root):
+    return {form for name in f.identity.names for form in root.forms.get(name, ())}
+
+
+def has_several_shapes(f, root):
+    return len({(*form[:-1], form[-1] if form[-1] in ("record", "json") else "scalar") for form in forms_of_field(f, root)}) > 1
 
 
 def check(cells):
@@ -77,7 +119,6 @@ def check(cells):
     unit = counted_unit(cells)
     for c in cells:
         siblings = c.written.type.branches() if c.written and c.written.type.kind == "union" else []
-        in_union = len(siblings) > 1
         c = as_counted(reshape(c), unit)
         if c.written is None:
             c.require(c.read is None, "want null")
@@ -92,14 +133,13 @@ def check(cells):
                     first = tag if spellings.get(t.name, t.name if is_taken else first) == tag else first
                 spellings.setdefault(t.name, tag)
                 c.require(tag == first, f"the tag is {tag}, and was {first}")
-        else:
-            moved = c.path in c.unknown
+        elif c.path in c.unknown:
+            c.require(c.read is not None, "its column is null, and the value is in _unknown")
+            used |= check_unknown(c)
             if t.kind == "record":
-                c.require(spellings.setdefault(t.identity, moved) == moved, "only some records of this type are in the column")
-            if moved:
-                is_other_branch = in_union and (t.kind == "record" or has_other_numbers(t, c.column, c.strict))
-                c.require(not fits(c.written, c.column) or is_other_branch, "it fits its column, yet is in _unknown")
-                used |= check_unknown(c) | check_rounded(c)
+                c.require(sum(other.kind == "record" for other in siblings) > 1, "it is in _unknown, though its union has no other record")
+            else:
+                c.require(is_rounded(c) and not fits(c.written, c.column), "want the nearest value, and only if it is not the value itself")
                 continue
         if t.kind in ("record", "list", "map"):
             c.require(c.column.kind in (t.kind, "parsed") and isinstance(c.read, list if t.kind == "list" else dict), f"want a {t.kind}")
@@ -187,33 +227,18 @@ def check_unknown(c):
     return {(c.offset, c.path)}
 
 
-def check_rounded(c):
-    """Checks the cell of a value that is in _unknown."""
-    if c.read is not None and c.written.type.kind == "list":  # Protobuf reads the last item into a single field
-        c = c._replace(written=c.written.data[-1], unknown={path: v for path, v in c.unknown.items() if path != c.path})
-        if not is_rounded(c):
-            return check([c])
-    c.require(c.read is None or is_rounded(c), "want null or the rounded value")
-    return set()
-
-
 def check_records(cells):
     uses, named, used, claimed = defaultdict(list), defaultdict(set), set(), set()
     for c in cells:
         for f in c.written.data:
-            uses[f.identity, second_column(f, c.strict)].append((c, f))
-    # To a table, a number in the union of a field whose name is used again is a promotion.
-    for f in {f for c in cells for f in c.written.data if f.identity.reused and f.type}:
-        f.identity.columns.update(t.column for t in f.type.descendants() if t.kind in NUMBERS)
+            uses[f.identity].append((c, f))
     for name in {name for c in cells for name in c.read}:
         for stem in stems_of(name):
             named[stem].add(name)
-    seen = set()
-    for (identity, _), pairs in uses.items():
+    for identity, pairs in uses.items():
         first, f = pairs[0]
-        # Only at the top is a field's first value also the first sight of its name, and only in its first column.
-        stems = identity.names if first.steps or identity.reused or identity in seen or second_column(f, first.strict) else [f.name]
-        seen.add(identity)
+        # Only at the top, and without dead letters, is a field's first value also the first sight of its name.
+        stems = identity.names if first.steps or identity.reused or first.offset > cells.index(first) else [f.name]
         names = sorted({name for stem in stems for name in named[column_name(stem) if first.strict and first.column is not PARSED else stem]})
         if not f.declared or not names or first.column is PARSED:  # JSON may leave a field out
             names.append(None)
@@ -236,42 +261,6 @@ def check_records(cells):
     return used
 
 
-def alternatives(t):
-    return t.branches() if t.kind == "union" else [t]
-
-
-def innermost(t):
-    """Returns the alternatives of a type, or of the items of its lists and maps."""
-    branches = alternatives(t)
-    while len(branches) == 1 and branches[0].kind in ("list", "map"):
-        branches = alternatives(branches[0].parts[0])
-    return branches
-
-
-def has_other_numbers(t, column, strict):
-    """Says whether t is a list or map of numbers to which the column's items may not be promoted."""
-    families = {family_of(item.column) for item in innermost(t) if item.kind in NUMBERS} if t.kind in ("list", "map") else set()
-    if strict == ICEBERG:
-        return bool(families) and family_of(str(column.leaf())) not in families
-    return strict and families == {"real"} and str(column.leaf()) == "int64"
-
-
-def second_column(f, strict):
-    """Returns what sets this version of a field apart from versions that cannot share its column, or False."""
-    branches = innermost(f.type) if f.type else []
-    kinds = {t.kind for t in branches}
-    if strict == ICEBERG:  # within a family, Iceberg promotes
-        families = {family_of(column) for column in f.identity.columns} - {None}
-        return len(families) > 1 and frozenset(family_of(t.column) for t in branches if t.kind in NUMBERS)
-    return strict and "int64" in f.identity.columns and "real" in kinds and "integer" not in kinds
-
-
-def family_of(column):
-    if decimal := re.fullmatch(r"decimal\d+\(\d+, (\d+)\)", column):
-        return "scale " + decimal[1]
-    return {"int32": "integer", "int64": "integer", "float": "real", "double": "real"}.get(column)
-
-
 def column_name(name):
     return re.sub(r"^(?=\d|$)", "_", "_".join(re.findall(r"\w+", name)))
 
@@ -285,7 +274,7 @@ def stems_of(name):
 def readings(pairs, names):
     """Yields the ways to read a field: the name of a column, its name in paths, and a function that says what the column stands for."""
     c, f = pairs[-1]
-    promised = f.identity.columns if f.declared else {"json", "string"}
+    promised = f.identity.columns | {form[-1] for form in forms_of_field(f, c.root)} | (set() if f.declared else {"json"})
     for name in names:
         column = c.column.children.get(name, PARSED)
         may_be_json = "json" in promised and column.leaf().kind == "string"
@@ -295,8 +284,7 @@ def readings(pairs, names):
                 yield name, step, Column.as_json
             for t in times:
                 yield name, step, lambda column, t=t: column.as_time(t)
-            if not may_be_json or "string" in promised:
-                yield name, step, lambda column: column
+            yield name, step, lambda column: column
 
 
 def check_field(pairs, name, step, view):
@@ -315,14 +303,20 @@ def check_field(pairs, name, step, view):
         if f.protobuf and column.kind == "list" and not value:  # to Protobuf, an absent field is an empty list
             read = read or None
         cells.append(c.child(step or f.name, value, read, column)._replace(reused=c.reused or f.identity.reused))
-        if f.declared and column is not PARSED and not is_promised(column.leaf(), f.identity.columns):
+        if f.declared and column is not PARSED and not is_promised(column.leaf(), f, c.root):
             cells[-1].require(False, f"want a column of {sorted(f.identity.columns)}")
     return check(cells)
 
 
-def is_promised(column, promised):
-    # Two numeric types may need a third that holds both.
-    return str(column) in promised or (column.kind in NUMBERS and sum(p.startswith(("int", "dec", "float", "double")) for p in promised) > 1)
+def is_promised(column, f, root):
+    """Says whether a field's types ask for the column, or may have widened it to that."""
+    scalars = {form[-1] for form in forms_of_field(f, root)} - {"record"}
+    if str(column) in f.identity.columns | scalars or column.kind == "record":
+        return True
+    if column.kind == "json":
+        return any(len(forms) > 1 for name in f.identity.names if (forms := root.forms.get(name)))
+    may_overflow = any(t.name in ("integer", "number") for t in [f.type, *f.type.descendants()])  # as JSON's 64-bit numbers do
+    return len(scalars) > 1 or (column.kind == "string" and may_overflow)
 
 
 def as_bytes(text):
@@ -340,24 +334,13 @@ def as_sent(value, column):
 
 
 def fits(value, column):
-    """Says whether the value converts exactly to the column's type."""
-    kind, data, t = value.type.kind, value.data, column.type
-    if kind in TEXTS and column.kind in TEXTS:
-        data = as_bytes(data.name if kind == "enum" else data)
-        if column.kind == "string":
-            return is_utf8(data)
-        return str(t) == "binary" or t.byte_width == len(data)
-    if kind in NUMBERS and column.kind == "real":
-        return same(data, float32(data) if str(t) == "float" else float(data))
-    if kind in NUMBERS and column.kind in NUMBERS:
-        if not math.isfinite(data) or repr(data) == "-0.0":
-            return False
-        scale, limit = (t.scale, 10**t.precision) if column.kind == "decimal" else (0, 2 ** (t.bit_width - 1))
-        digits = Fraction(as_sent(value, column)) * 10**scale
-        return digits.denominator == 1 and abs(digits) < limit
-    if kind == column.kind and value.type.unit:
-        return is_same_clock(value.type, column) and (math.isinf(data) or (data % unit_of(t) == 0 and abs(data // unit_of(t)) < 2**63))
-    return kind == column.kind
+    """Says whether a value that may be rounded converts exactly to the column's type."""
+    data = value.data
+    if value.type.kind == "bytes":
+        return is_utf8(data)
+    if value.type.unit and column.kind == value.type.kind:
+        return math.isinf(data) or data % unit_of(column.type) == 0
+    return column.kind != "string" and same(data, float(data))
 
 
 def is_same_clock(t, column):
@@ -366,22 +349,61 @@ def is_same_clock(t, column):
 
 def is_rounded(c):
     t, data = c.written.type, c.written.data
-    if t.kind in NUMBERS and c.column.kind == "real":
-        return c.read in (float(data), float32(data))
-    if t.kind in NUMBERS and c.column.kind in NUMBERS:
-        return math.isfinite(data) and abs(Fraction(data) - Fraction(c.read)) * 10 ** getattr(c.column.type, "scale", 0) < 1
+    if t.kind == "bytes":
+        return c.read == base64.b64encode(data).decode()
+    if t.unit and c.column.kind == "string":  # it was rounded, and the column has become text since
+        read = nanos_of_column(c.read)
+        return abs(data - read) < UNITS["ms"] if read is not None else any(int(c.read) == data // unit for unit in UNITS.values())
     return t.unit and is_same_clock(t, c.column) and abs(data - c.read) < unit_of(c.column.type)
 
 
 def equals_cell(c):
     t, data, kind = c.written.type, as_sent(c.written, c.column), c.column.kind
+    if c.read is None:
+        return False
+    if kind == "string" and equals_text(c):
+        return True
     if t.kind in TEXTS and kind in TEXTS:
-        return as_bytes(c.read) in map(as_bytes, data.identity.names if t.kind == "enum" else [data])
-    if t.unit and t.kind == kind:
-        return is_same_clock(t, c.column) and data == c.read
-    if c.reused and c.read is not None and t.kind != kind:
-        return equals_on_the_wire(c)
-    return (t.kind == kind or (t.kind in NUMBERS and kind in NUMBERS)) and same(data, c.read)
+        return as_bytes(c.read) in texts_of(c.written)
+    if t.unit and kind in (t.kind, "timestamp"):
+        return (t.kind == "date" or is_same_clock(t, c.column)) and data == c.read
+    if c.reused and t.kind != kind and equals_on_the_wire(c):
+        return True
+    if t.kind in NUMBERS and kind in NUMBERS and t.kind != kind:
+        return equals_number(c.written, Decimal(repr(c.read)) if kind == "real" else c.read) or same(data, c.read)
+    return t.kind == kind and same(data, c.read)
+
+
+def texts_of(value):
+    return [as_bytes(text) for text in (value.data.identity.names if value.type.kind == "enum" else [value.data])]
+
+
+def equals_number(value, digits):
+    """Compares a number with the digits that stand for it."""
+    if not isinstance(value.data, float):
+        return value.data == digits
+    if not math.isfinite(value.data):
+        return same(value.data, float(digits))
+    return value.data == float(digits) or (value.type.column == "float" and value.data == float32(float(digits)))
+
+
+def equals_text(c):
+    """Compares a value with a column that has widened to text, perhaps by way of another type."""
+    t, data, read = c.written.type, c.written.data, c.read
+    if t.kind in TEXTS:  # a column of bytes has become base64
+        return read in [base64.b64encode(text).decode() for text in texts_of(c.written)] or (t.kind == "enum" and read == str(data.number))
+    if t.kind == "bool":
+        return read == str(data).lower() or (c.reused and read == str(int(data)))
+    nanos = nanos_of_column(read)
+    if t.unit and nanos is not None:
+        return nanos == data
+    if re.fullmatch(r"-?(\d+(\.\d+)?(e[+-]?\d+)?|Infinity)|NaN", read):
+        if t.unit:  # a column of plain numbers has counted it
+            return c.reused and (math.isinf(data) or any(Decimal(read) * unit == data for unit in (t.unit, *UNITS.values())))
+        return equals_number(c.written, Decimal(read))
+    if nanos is not None:  # a column of times has taken it for their count
+        return c.reused and (math.isinf(nanos) or any(data * unit == nanos for unit in (DAY, *UNITS.values())))
+    return c.reused and read in ("true", "false") and data == (read == "true")
 
 
 def equals_on_the_wire(c):
@@ -389,7 +411,7 @@ def equals_on_the_wire(c):
     t, data, read = c.written.type, c.written.data, c.read
     number = data.number if t.kind == "enum" else count_of(c.written) if t.unit else data
     if c.column.kind == "string":
-        return read == str(int(number) if t.kind == "bool" else number) or c.symbols.get(read) == number
+        return read == str(int(number) if t.kind == "bool" else number) or c.root.symbols.get(read) == number
     if c.column.kind in ("date", "time", "timestamp"):
         read = count_of(Value(Type(c.column.kind, unit=unit_of(c.column.type)), read))
     return number == read
@@ -422,17 +444,18 @@ def equals_json(c, spellings):
 
 
 def nanos_of(text):
-    match = re.fullmatch(r"(\d{4}-\d\d-\d\d)(T[\d:]{8})?(?:\.(\d+))?(Z|[+-][\d:]{5})?", text)
+    match = re.fullmatch(r"(-?\d{4,})(-\d\d-\d\d)(T[\d:]{8})?(?:\.(\d+))?(Z|[+-][\d:]{5})?", text)
     if not match:
         return None
-    day, time, fraction, zone = match.groups("")
-    since = datetime.fromisoformat(day + (time or "T00:00:00") + (zone or "Z")) - EPOCH
-    return since // timedelta(seconds=1) * SECOND + int(fraction.ljust(9, "0"))
+    year, day, time, fraction, zone = match.groups("")
+    cycles, year = divmod(int(year) - 2000, 400)  # Python has only the years 1 to 9999
+    since = datetime.fromisoformat(str(2000 + year) + day + (time or "T00:00:00") + (zone or "Z")) - EPOCH
+    return since // timedelta(seconds=1) * SECOND + int(fraction.ljust(9, "0")) + cycles * 146097 * DAY
 
 
 def nanos_of_column(text):
     """Reads a time that a strict lake has as text."""
-    if text.endswith("infinity"):
+    if text in ("infinity", "-infinity"):
         return float(text)
     if clock := re.fullmatch(r"(\d\d):(\d\d):(\d\d)\.(\d{6})", text):
         hours, minutes, seconds, micros = map(int, clock.groups())

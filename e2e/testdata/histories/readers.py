@@ -10,7 +10,7 @@ import pyarrow.dataset as ds
 import pyarrow.parquet as pq
 
 import spark
-from values import DAY, UNITS, float32
+from values import DAY, UNITS
 
 KINDS = {
     "record": pa.types.is_struct, "map": pa.types.is_map, "list": lambda t: isinstance(t, pa.ListType | pa.LargeListType),
@@ -18,7 +18,7 @@ KINDS = {
     "string": lambda t: str(t).endswith("string"), "date": pa.types.is_date, "time": pa.types.is_time, "timestamp": pa.types.is_timestamp,
     "bytes": lambda t: "binary" in str(t),
 }
-NUMBERS = ("integer", "decimal", "real")  # in the order of promotion
+NUMBERS = ("integer", "decimal", "real")
 TIMES = {str(t): t for t in [pa.time32("ms"), pa.time64("us"), *(pa.timestamp(unit, tz) for unit in ("ms", "us", "ns") for tz in (None, "UTC"))]}
 ITEMS = "[]"
 workarounds = Counter()  # how many tables a reader could not take in the usual way
@@ -114,20 +114,10 @@ def read_each(files):
     return by_offset(pair for file in files for pair in rows_of(pq.ParquetFile(file).read(use_threads=False)))
 
 
-def is_promotion(old, new):
-    if old.kind not in NUMBERS or new.kind not in NUMBERS:
-        return False
-    if old.kind != new.kind:
-        return NUMBERS.index(old.kind) < NUMBERS.index(new.kind)
-    if old.kind == "decimal":
-        return new.type.scale >= old.type.scale and new.type.precision - new.type.scale >= old.type.precision - old.type.scale
-    return new.type.bit_width > old.type.bit_width
-
-
-def check_strict(columns, before):
+def check_strict(columns):
     """Checks for what Spark or Iceberg would refuse or misread."""
     for path, c in columns.items():
-        refused = c.kind == "time" or (c.kind == "timestamp" and c.type.unit != "us") or (c.kind == "real" and str(before.get(path)) == "int64")
+        refused = c.kind == "time" or (c.kind == "timestamp" and c.type.unit != "us")
         if c.id or refused or not (path[-1] == ITEMS or path[-1].isidentifier()):
             raise Mismatch(f"a strict lake has the column {path}, of type {c} with id {c.id}")
 
@@ -139,12 +129,12 @@ def check_columns(rows, strict):
         columns = dict(file.walk())
         ids = [column.id for column in columns.values()]
         if strict:
-            check_strict(columns, before)
+            check_strict(columns)
         elif None in ids or len(set(ids)) < len(ids):
             raise Mismatch(f"field ids are missing or repeated: {dict(zip(columns, ids, strict=True))}")
         for path, old in before.items():
             new = columns.get(path)
-            if not new or new.id != old.id or (str(new) != str(old) and not is_promotion(old, new)):
+            if not new or new.id != old.id or str(new) != str(old):
                 raise Mismatch(f"column {path} was {old} with id {old.id}, and is now {new} with id {new and new.id}")
         before = columns
 
@@ -168,8 +158,6 @@ def compare(stored, read, column, path):
         if equal := stored.keys() == read.keys():
             for key in stored:
                 compare(stored[key], read[key], column.children[ITEMS], f"{path}.{key}")
-    elif column.kind == "real" and isinstance(stored, int):  # a promotion rounds, as in Avro's own readers
-        equal = read == (float32(stored) if str(column) == "float" else float(stored))
     else:
         equal = same(stored, read)
     if not equal:
@@ -194,21 +182,10 @@ def query_duckdb(files):
 def query_pyarrow(files):
     parts = [ds.dataset(file, partitioning="hive") for file in files]
     schema = pa.unify_schemas([part.schema for part in parts], promote_options="permissive")
-    try:
-        return ds.dataset(files, schema, partitioning="hive").to_table(use_threads=False)
-    except pa.ArrowInvalid as e:
-        if f"not in range: -{2**53} to {2**53}" not in str(e):
-            raise
-    workarounds["pyarrow needed safe=False to promote a long above 2^53"] += 1
-    tables = [part.to_table(use_threads=False) for part in parts]
-    return pa.concat_tables([t.cast(pa.schema(map(schema.field, t.column_names)), safe=False) for t in tables], promote_options="default")
-
-
-def query_spark(files):
-    return spark.query(files, workarounds)
+    return ds.dataset(files, schema, partitioning="hive").to_table(use_threads=False)
 
 
 def check_queries(files, rows, folders, strict):
-    for query in [query_duckdb, query_pyarrow] + ([query_spark] if strict and spark.COMMAND else []):
+    for query in [query_duckdb, query_pyarrow] + ([spark.query] if strict and spark.COMMAND else []):
         for (stored, _), (read, column) in zip(rows, by_offset(rows_of(query(files))), strict=True):
             compare(folders | stored, read, column, f"{query.__name__}: row {stored['_offset']}")

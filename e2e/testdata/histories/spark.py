@@ -32,19 +32,10 @@ def sql(statement):
     return [json.loads(line) for line in lines]
 
 
-def query(files, workarounds):
+def query(files):
     """Returns what Spark has read, which it hands over as Parquet."""
     folder = Path(files[0]).parent
-    try:
-        sql(f"CREATE OR REPLACE TEMPORARY VIEW lake USING parquet OPTIONS (path '{folder}', mergeSchema 'true')")
-    except SparkError as e:
-        if "CANNOT_MERGE" not in str(e):
-            raise
-        workarounds["Spark needed the newest file's schema"] += 1
-        newest = max(files, key=lambda file: pq.read_table(file, columns=["_offset"])["_offset"][0].as_py())
-        sql("SET spark.sql.debug.maxToStringFields = 10000")
-        columns = ", ".join(f"`{c['col_name']}` {c['data_type']}" for c in sql(f"DESCRIBE QUERY SELECT * FROM parquet.`{newest}`"))
-        sql(f"CREATE OR REPLACE TEMPORARY VIEW lake ({columns}) USING parquet OPTIONS (path '{folder}')")
+    sql(f"CREATE OR REPLACE TEMPORARY VIEW lake USING parquet OPTIONS (path '{folder}', mergeSchema 'true')")
     with tempfile.TemporaryDirectory() as out:
         sql(f"INSERT OVERWRITE DIRECTORY '{out}/rows' USING parquet SELECT * FROM lake")
         return pq.read_table(f"{out}/rows", use_threads=False)
