@@ -123,7 +123,7 @@ def check_strict(columns):
 
 
 def check_columns(rows, strict):
-    """Checks that each file has the columns of the one before, with their types and field ids."""
+    """Checks that a column has one type and field id in all files that have it."""
     before = {}
     for file in {id(column): column for _, column in rows}.values():
         columns = dict(file.walk())
@@ -132,11 +132,10 @@ def check_columns(rows, strict):
             check_strict(columns)
         elif None in ids or len(set(ids)) < len(ids):
             raise Mismatch(f"field ids are missing or repeated: {dict(zip(columns, ids, strict=True))}")
-        for path, old in before.items():
-            new = columns.get(path)
-            if not new or new.id != old.id or str(new) != str(old):
-                raise Mismatch(f"column {path} was {old} with id {old.id}, and is now {new} with id {new and new.id}")
-        before = columns
+        for path, new in columns.items():
+            old = before.setdefault(path, new)
+            if new.id != old.id or str(new) != str(old):
+                raise Mismatch(f"column {path} was {old} with id {old.id}, and is now {new} with id {new.id}")
 
 
 def same(a, b):

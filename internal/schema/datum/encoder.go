@@ -32,6 +32,8 @@ type Encoder struct {
 	Loose bool
 	// SkipNulls says, as Loose does, that a null is no unknown member.
 	SkipNulls bool
+	// OnUnknown, if set, is told of each unknown member that is kept.
+	OnUnknown func(record *Type, name, value []byte)
 
 	// Of the last value:
 	Unmapped   Unmapped
@@ -250,12 +252,19 @@ func (e *Encoder) findMembers(members [][]byte, t *Type, object []byte) error {
 			return fmt.Errorf("%w %s", errNoField, Quote(name))
 		default:
 			if e.Unknown++; e.Keep&UnknownMember != 0 {
-				e.Unmapped.Add(value)
-				e.Unmapped.InField(e.Unmapped.Len()-1, string(name))
+				e.keepUnknown(t, name, value)
 			}
 		}
 	}
 	return nil
+}
+
+func (e *Encoder) keepUnknown(record *Type, name, value []byte) {
+	e.Unmapped.Add(value)
+	e.Unmapped.InField(e.Unmapped.Len()-1, string(name))
+	if e.OnUnknown != nil && !e.Loose {
+		e.OnUnknown(record, name, value)
+	}
 }
 
 var jsonNull = []byte("null")

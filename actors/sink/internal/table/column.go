@@ -42,6 +42,11 @@ type column struct {
 	First string `json:"first,omitempty"`
 	UUID  bool   `json:"uuid,omitempty"` // of a Given Fixed
 
+	// Undeclared are members of this record that have gone to _unknown, and Unfilled says that this
+	// column's values of earlier rows are still there: see undeclared.go.
+	Undeclared []string `json:"undeclared,omitempty"`
+	Unfilled   bool     `json:"unfilled,omitempty"`
+
 	Fields []*column `json:"fields,omitempty"`
 	Items  *column   `json:"items,omitempty"`
 

@@ -104,6 +104,7 @@ func (e *evolver) addField(record *column, f datum.Field, nullable bool) *column
 		c.wantedName = columnname.Of(c.wantedName)
 	}
 	record.Fields = append(record.Fields, c)
+	record.declare(c)
 	return c
 }
 

@@ -102,7 +102,7 @@ func (s *Set) widenInPlace(table string, needs []need) error {
 	}
 	w := &Widening{Table: table, Promotion: s.options.Iceberg == nil}
 	for _, n := range joined {
-		if s.options.widensInPlace(n.column, n.to) {
+		if s.options.widensInPlace(n.column, n.to) && (!n.column.Unfilled || n.to != n.column.typ()) {
 			continue
 		}
 		change := s.changeOf(s.open[table], n)
@@ -199,7 +199,7 @@ func (s *Set) apply(t *table, change *widen.Change) {
 			c.ID = s.options.Iceberg.NextID()
 		}
 	}
-	change.To = s.options.inFiles(c.typ())
+	change.To, c.Unfilled = s.options.inFiles(c.typ()), false
 	if change.DropSeconds {
 		parent := t.Root.parentOf(path)
 		parent.Fields = slices.DeleteFunc(parent.Fields, func(f *column) bool {
@@ -214,5 +214,6 @@ func (s *Set) Refuse(w *Widening, why error) {
 	for _, change := range w.Changes {
 		s.refused[refusalKey{w.Table, strings.Join(change.Path, ".")}] = why
 	}
+	s.seconds = nil
 	clear(s.plans)
 }

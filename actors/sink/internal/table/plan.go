@@ -20,6 +20,8 @@ type plan struct {
 	places  map[*datum.Type]misfit // of the types in json, unless it is plain
 	// rewrites are the wider columns that the type asks for, and that nobody has refused.
 	rewrites []need
+	// afterFirstRow become the rewrites once a row has been made.
+	afterFirstRow []need
 }
 
 // Row is a record as its table holds it. It is valid until the next one.

@@ -40,10 +40,10 @@ func (c *column) firstOf(f *column) *column {
 	return c.Fields[slices.IndexFunc(c.Fields, func(first *column) bool { return first == f || first.merges(f) })]
 }
 
-// appendSeconds appends the dotted paths of the second columns below c.
+// appendSeconds appends the dotted paths of the second and the Unfilled columns below c.
 func (c *column) appendSeconds(paths []string, prefix string) []string {
 	for _, f := range c.Fields {
-		if first := c.firstOf(f); first != f && !first.Given {
+		if first := c.firstOf(f); first != f && !first.Given || f.Unfilled {
 			paths = append(paths, prefix+f.Name)
 		}
 		paths = f.innermost().appendSeconds(paths, prefix+f.Name+".")
@@ -64,7 +64,7 @@ func (s *Set) ownTables(yield func(string, *table) bool) {
 	}
 }
 
-// SecondColumns returns the dotted paths of those that Merges can remove, in all tables. The result must not be changed.
+// SecondColumns returns the dotted paths of those that Merges can remove or fill, in all tables. The result must not be changed.
 func (s *Set) SecondColumns() []string {
 	if s.seconds == nil {
 		s.seconds = []string{}

@@ -92,6 +92,9 @@ type Set struct {
 
 	state   rowState
 	encoder datum.Encoder
+	// The plan of the row being made, and what onUndeclared has found in it.
+	current    *plan
+	undeclared []undeclared
 }
 
 type planKey struct {
@@ -119,6 +122,7 @@ func NewSet(options Options, state map[string][]byte) (*Set, error) {
 		s.storedBytes += len(text)
 	}
 	s.encoder.Loose, s.options.strict = options.Plain, s.Strict()
+	s.encoder.OnUnknown = s.onUndeclared
 	s.lease = options.Memory.Lease()
 	s.DropCache()
 	return s, nil
@@ -159,25 +163,39 @@ func (s *Set) Row(dst []byte, r Record) (Row, error) {
 			return Row{}, err
 		}
 		row, err := s.typedRow(p, dst, r.Value)
-		if err != nil || len(s.state.misfits) == 0 && len(p.rewrites) == 0 {
+		if err != nil {
 			return row, err
 		}
-		needs, err := s.needsOf(p, s.state.misfits)
-		if err == nil {
-			err = s.widenInPlace(p.columns.Table, needs)
+		changed, err := s.adapt(p)
+		if err != nil || !changed {
+			return row, err
 		}
-		if err == nil {
-			err = s.commit(p.columns.Table, p.table)
-		}
-		if err != nil {
+		if err := s.commit(p.columns.Table, p.table); err != nil {
 			return row, err
 		}
 	}
 }
 
+// adapt changes p's table for the last row, if that needs a change and no rewrite.
+func (s *Set) adapt(p *plan) (changed bool, _ error) {
+	if len(s.state.misfits) == 0 && len(p.rewrites) == 0 {
+		changed = s.rememberUndeclared(p.columns.Table)
+		if !changed {
+			p.rewrites, p.afterFirstRow = p.afterFirstRow, nil
+		}
+		return changed, nil
+	}
+	needs, err := s.needsOf(p, s.state.misfits)
+	if err != nil {
+		return false, err
+	}
+	return true, s.widenInPlace(p.columns.Table, needs)
+}
+
 // typedRow leaves what does not fit in s.state.misfits.
 func (s *Set) typedRow(p *plan, dst []byte, v datum.Value) (row Row, err error) {
-	v.Type, s.state.misfits = p.named, nil
+	v.Type = p.named
+	s.current, s.state.misfits, s.undeclared = p, nil, nil
 	err = schema.Reading(len(v.Data), func() (err error) {
 		switch {
 		case v.Data == nil:
@@ -268,8 +286,9 @@ func (s *Set) newPlan(r Record) (_ *plan, outage error) {
 		s.discard(name)
 		return nil, outage
 	}
+	unfilled := t.Root.unfilled()
 	p := t.planFor(r.Value, known, &evolver{matcher: matcher{options: &s.options}, inherited: s.Inherited() && t.Root == nil})
-	p.rewrites = slices.DeleteFunc(p.rewrites, func(n need) bool { return s.refusal(name, n.column) != nil })
+	s.scheduleRewrites(name, p, unfilled)
 	before, leaves := t.columns, t.Root.leaves()
 	p.err = s.commit(name, t)
 	if p.columns = t.columns; p.columns == before && p.json == nil {
@@ -277,6 +296,18 @@ func (s *Set) newPlan(r Record) (_ *plan, outage error) {
 	}
 	s.account(len(names.copies) + names.fields + leaves)
 	return p, nil
+}
+
+// scheduleRewrites completes what the rows of a new plan ask for. unfilled is from before it was made.
+func (s *Set) scheduleRewrites(table string, p *plan, unfilled []need) {
+	if s.options.Iceberg == nil {
+		unfilled = p.table.Root.unfilled()
+	} else { // which can fill a column only once a row has brought it into the catalog
+		p.afterFirstRow = p.table.Root.unfilled()
+	}
+	isBarred := func(n need) bool { return s.options.frozen() || s.refusal(table, n.column) != nil }
+	p.rewrites = slices.DeleteFunc(append(p.rewrites, unfilled...), isBarred)
+	p.afterFirstRow = slices.DeleteFunc(p.afterFirstRow, isBarred)
 }
 
 // table opens a table, which may be new.

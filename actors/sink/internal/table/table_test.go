@@ -320,6 +320,11 @@ var histories = map[string][]landing{
 		{jsonSchema(`{}`), `{"v":"NO","w":1}`, `{"v":"NO"} {"w":1}`},
 		{jsonSchema(`{}`), `7`, `{"v":null} {"@body":7}`},
 	},
+	"a JSON member is declared after its first values": {
+		{jsonV(`{"type":"integer"}`), `{"w":1.5}`, `{"v":null} {"w":1.5}`},
+		{jsonSchema(`{"properties":{"w":{"type":"number"},"x":{"type":"number"}}}`), `{"w":2}`, `w to double: {"v":null,"w":2,"x":null}`},
+		{jsonV(`{"type":"integer"}`), `{"w":1.5}`, `{"v":null,"w":1.5,"x":null}`},
+	},
 	"JSON numbers keep their digits": {
 		{jsonV(`{"type":"integer"}`), `{"v":39945030397099810}`, `{"v":39945030397099810}`},
 		{jsonV(`{"type":"number"}`), `{"v":0.30000000000000004}`, `v to double: {"v":0.30000000000000004}`},
