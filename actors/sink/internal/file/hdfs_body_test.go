@@ -57,7 +57,7 @@ func landEachIn(t *testing.T, folders string, d *schema.Decoder, settings map[st
 }
 
 func TestFoldersFollowTheBodyAndOnlyANewLakeRenamesTheirColumns(t *testing.T) {
-	for lake, column := range map[string]string{"existing": "[line]", "auto": "[line_2]", "new": "[line_2]"} {
+	for lake, column := range map[string]string{"existing": "[_unknown line]", "auto": "[_unknown line_2]", "new": "[_unknown line_2]"} {
 		got := landEach(t, nil, map[string]string{"timeField": "o.at", "serializer.lake": lake},
 			`{"line":"a","o":{"at":"2020-01-01T00:30:00+01:00"}}`, `{"line":"b","o":{"at":1600000000}}`, `{"line":"c"}`)
 		if want := []string{"/line=a/2019-12-31" + column, "/line=b/2020-09-13" + column, "/line=c/2023-11-14" + column}; !slices.Equal(got, want) {
@@ -74,7 +74,7 @@ func TestATimeFieldIsReadAsEverywhereElse(t *testing.T) {
 		}
 		settings := map[string]string{"timeField": "ts", "hdfs.timeZone": strings.Replace(c.Zone, "+", "GMT+", 1)}
 		got := landEachIn(t, "/t=%t/x", nil, settings, `{"line":"a","ts":`+c.JSON()+`}`)
-		want := fmt.Sprintf("/t=%d/x[line]", c.Instant(t, time.UnixMilli(1700000000000)).UnixMilli())
+		want := fmt.Sprintf("/t=%d/x[_unknown line]", c.Instant(t, time.UnixMilli(1700000000000)).UnixMilli())
 		if !slices.Equal(got, []string{want}) {
 			t.Errorf("%v: the files are %q, want %q", c, got, want)
 		}
