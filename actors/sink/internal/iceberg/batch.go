@@ -1,6 +1,7 @@
 package iceberg
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -26,6 +27,10 @@ type batch struct {
 	data    []byte // which the rows point into
 	letters []letter
 	touched []*intake
+
+	redriven bool
+	// forgottenMs is upsert.Removed.Forgotten of the tables that a redrive has needed it of.
+	forgottenMs map[*intake]int64
 }
 
 type tableRow struct {
@@ -61,6 +66,7 @@ func (b *batch) make(ctx context.Context, r *router, views []record.View) error 
 	for try := 1; ; try++ {
 		changed := false
 		err := b.encode(ctx, r, views)
+		err = cmp.Or(r.keys.store(ctx, r.keep), err)
 		for _, in := range b.touched {
 			if err == nil {
 				var evolved bool
@@ -77,7 +83,7 @@ func (b *batch) make(ctx context.Context, r *router, views []record.View) error 
 
 func (b *batch) encode(ctx context.Context, r *router, views []record.View) error {
 	b.reset()
-	r.sampled = map[string]bool{}
+	r.sampled, b.forgottenMs = map[string]bool{}, map[*intake]int64{}
 	var in *intake
 	var topic []byte
 	for _, v := range views {
@@ -88,7 +94,7 @@ func (b *batch) encode(ctx context.Context, r *router, views []record.View) erro
 				in, err = b.touch(ctx, r, topic, views, v.Slab, i)
 			}
 			if err == nil {
-				err = b.add(in, views, v.Slab, i)
+				err = b.add(ctx, r, in, views, v.Slab, i)
 			}
 			if reason, isUnfit := errors.AsType[unfit](err); isUnfit {
 				b.letters = append(b.letters, letter{v.Slab, i, reason.Error()})
@@ -115,13 +121,23 @@ func (b *batch) touch(ctx context.Context, r *router, topic []byte, views []reco
 		b.touched = append(b.touched, in)
 		r.checkFormat(in, s, i)
 	}
+	if err := r.useKeys(ctx, in, topic); err != nil {
+		return nil, err
+	}
 	return in, nil
 }
 
-func (b *batch) add(in *intake, views []record.View, s *record.Slab, i int) error {
+func (b *batch) add(ctx context.Context, r *router, in *intake, views []record.View, s *record.Slab, i int) error {
 	row, err := in.maker.Row(b.data[len(b.data):], views, s, i)
-	if err != nil {
+	switch {
+	case err != nil && b.redriven:
 		return asUnfit(err)
+	case err != nil:
+		return cmp.Or(r.checkKey(in, err), asUnfit(err))
+	case b.redriven:
+		if err := b.checkRedriven(ctx, r, in, &row, s, i); err != nil {
+			return err
+		}
 	}
 	if row.Layout != nil {
 		in.needs = row.Layout

@@ -34,6 +34,7 @@ type committer struct {
 	checkpoints *checkpointStore
 	status      *status
 	scratch     spool.Dir
+	sources     upsert.Sources
 
 	mu      sync.Mutex // is held for each step, also of maintenance
 	index   *upsert.Index
@@ -48,7 +49,7 @@ func (c *committer) writerOf(table string) *tableWriter {
 	w := c.writers[table]
 	if w == nil {
 		w = &tableWriter{writer: c.checkpoints.writer, place: c.set.place(), tables: c.tables, scratch: c.scratch, report: tableReport{c.status, table}, lister: new(snapshot.Lister)}
-		w.keys = c.index.NewView(w.lister, w.report)
+		w.keys, w.sources = c.index.NewView(w.lister, w.report), c.sources
 		if c.set.maintenance {
 			w.maintenance = &maintenance{maxSnapshots: c.set.maxSnapshots}
 		}
@@ -230,6 +231,8 @@ func (c *committer) maintain(ctx context.Context, table string) (more bool) {
 	}
 	if err == nil {
 		w.checkRollback(t)
+		removed, _ := w.writer.removed(t) // the next commit tells
+		w.keys.WarnOfPlaceholders(removed)
 		err = c.confirmOwner(ctx)
 	}
 	if err == nil {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/actors/sink/internal/rewrite"
 	"github.com/sluicehq/sluice/e2e/tier"
 )
 
@@ -44,7 +45,7 @@ func TestARowStaysDeletedWhileItsPartitionLagsBehindManyDeletions(t *testing.T) 
 	if warning != "" {
 		t.Errorf("a new row has the warning %q", warning)
 	}
-	n.redrive(event{"t", "deleted", `{"v":"2"}`, 0, 0, epochMs + 50})
+	add(0, "deleted", `{"v":"2"}`, 50)
 	n.commit()
 	warning = r.statusOf("t").Warning
 	if !strings.Contains(warning, "older than the deletions") {
@@ -53,7 +54,7 @@ func TestARowStaysDeletedWhileItsPartitionLagsBehindManyDeletions(t *testing.T) 
 }
 
 // Spark's remove_orphan_files deletes the lists, since no snapshot names them.
-func TestARedriveWarnsAfterAnotherEngineHasRemovedTheDeletedKeys(t *testing.T) {
+func TestARedriveNeedsForceAfterAnotherEngineHasRemovedTheDeletedKeys(t *testing.T) {
 	const epochMs = 1_700_000_000_000
 	for name, isMerged := range map[string]bool{"the table still names the list": false, "a later list has taken its place": true} {
 		t.Run(name, func(t *testing.T) {
@@ -77,12 +78,20 @@ func TestARedriveWarnsAfterAnotherEngineHasRemovedTheDeletedKeys(t *testing.T) {
 			}
 			n.Abandon()
 			n = r.start() // a run's index outlasts the lists
-			n.redrive(event{"t", "deleted", `{"v":"1"}`, 0, 0, epochMs + 100})
+			letter := event{"t", "deleted", `{"v":"1"}`, 0, 0, epochMs + 100}
+			n.redrive(letter)
 			n.commit()
-			warning := r.statusOf("t").Warning
-			if !strings.Contains(warning, "a deleted row back") {
-				t.Errorf("a record from before a removed deletion has the warning %q", warning)
+			r.expect("t", "_key", "kept")
+			if len(r.letters) != 1 || !strings.Contains(r.letters[0], "--header sluice.force=true") {
+				t.Fatalf("a record from before a removed deletion has the dead letters %q", r.letters)
 			}
+
+			forced := batchOf([]event{letter})
+			forced.Origin = rewrite.LettersOrigin + "0"
+			forced.Views[0].Slab.SetHeader(0, forceHeader, []byte("true"))
+			r.must(n.Deliver(n.ctx, forced))
+			n.commit()
+			r.expect("t", "_key", "deleted", "kept")
 		})
 	}
 }

@@ -18,6 +18,7 @@ type intake struct {
 	topic  string // that has the table to itself; "" if it is shared
 	format format
 	maker  *rows.Maker
+	keys   *topicKeys // of the topic of the last record; nil without Debezium's upserts
 
 	// The version that maker continues from; nil if it must start over.
 	table  *catalog.Table

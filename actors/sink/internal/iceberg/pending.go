@@ -17,6 +17,9 @@ const pendingPrefix = "commit/"
 // pendingVersion rises if a release must not finish the commits of a later one.
 const pendingVersion = 1
 
+// truncatingVersion is that of a commit with the truncation of a source table.
+const truncatingVersion = 2
+
 // pending is a commit whose offsets count, and which its table may yet lack. Its files are durable,
 // so any node can finish it. A table has at most one. persistence/FORMAT.md describes it.
 type pending struct {
@@ -52,7 +55,7 @@ func readPending(state api.State) (all []*pending, _ error) {
 		switch err := json.Unmarshal(value, p); {
 		case err != nil:
 			return nil, fmt.Errorf("read the sink's state %q: %w", key, err)
-		case p.Version != pendingVersion:
+		case p.Version != pendingVersion && p.Version != truncatingVersion:
 			return nil, fmt.Errorf("the sink's state %q has version %d; run the release of sluice that wrote it", key, p.Version)
 		case p.key() != key || !isTableName(p.Table):
 			return nil, fmt.Errorf("the sink's state %q names no valid table", key)

@@ -99,6 +99,17 @@ func (s *session) Sample(_ context.Context, topic string, each func(*record.Slab
 	return nil
 }
 
+func (s *session) Recent(_ context.Context, each func(*record.Slab, int)) (bool, error) {
+	if s.journal == nil {
+		return false, nil
+	}
+	position, _ := strconv.Atoi(string(s.backup().values["position"]))
+	for _, e := range slices.Backward(s.rig.events[:position]) {
+		each(batchOf([]event{e}).Views[0].Slab, 0)
+	}
+	return position > 0, nil
+}
+
 func (s *session) compare() (checkpoint.Writer, checkpoint.Stamp, checkpoint.Step) {
 	header, _ := s.store.Header(s.run)
 	lake, _ := checkpoint.Parse(header)

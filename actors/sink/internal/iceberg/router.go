@@ -23,6 +23,8 @@ type router struct {
 	status *status
 	state  api.State // as of the start, with what keep has added
 	keep   func(context.Context, api.State) error
+	writer writer
+	keys   primaryKeys
 
 	byTopic map[string]*intake
 	byName  map[string]*intake

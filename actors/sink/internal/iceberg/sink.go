@@ -91,8 +91,9 @@ func start(set *settings, env api.Env, c catalog.Catalog) (api.Sink, error) {
 	s.router = &router{set: set, tables: tables, topics: topics, status: s.status, keep: env.Keep, byTopic: map[string]*intake{}, byName: map[string]*intake{}}
 	s.committer = &committer{
 		set: set, env: env, tables: tables, checkpoints: &checkpointStore{ctx: s.running, tables: tables}, status: s.status,
-		scratch: scratch, index: upsert.NewIndex(scratch), writers: map[string]*tableWriter{},
+		scratch: scratch, sources: topicSources{set, topics}, index: upsert.NewIndex(scratch), writers: map[string]*tableWriter{},
 	}
+	s.router.keys = primaryKeys{options: set.rows, recent: env.Checkpoints.Recent}
 	s.backlog = newBacklog(1, scratch)
 	if err := s.attach(topics.Topics()); err != nil {
 		s.Abandon()
@@ -147,7 +148,7 @@ func (s *sink) attach(topics []string) error {
 	if c.staged, err = readPending(state); err != nil {
 		return err
 	}
-	s.router.state = state
+	s.router.state, s.router.writer = state, c.checkpoints.writer
 	s.restart(names, c.staged)
 	c.accept()
 	for _, p := range c.pending {
@@ -167,6 +168,7 @@ func (s *sink) turn(table string) (more bool) {
 // Deliver implements api.Sink.
 func (s *sink) Deliver(ctx context.Context, b *api.Batch) error {
 	defer s.batch.reset()
+	s.batch.redriven = strings.HasPrefix(b.Origin, rewrite.LettersOrigin)
 	err := s.batch.make(ctx, s.router, b.Views)
 	if s.noteDelivery(ctx, b, err); err != nil {
 		return err
@@ -174,10 +176,10 @@ func (s *sink) Deliver(ctx context.Context, b *api.Batch) error {
 	if s.backlog.began.IsZero() {
 		s.backlog.began = time.Now()
 	}
-	redriven, unknown := strings.HasPrefix(b.Origin, rewrite.LettersOrigin), 0
+	unknown := 0
 	for i := range s.batch.rows {
 		row := &s.batch.rows[i]
-		s.backlog.add(row.in, &row.Row, redriven)
+		s.backlog.add(row.in, &row.Row, s.batch.redriven)
 		unknown += row.Unknown
 	}
 	s.env.Counters.UnknownFields.Add(int64(unknown))

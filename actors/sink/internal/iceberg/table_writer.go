@@ -25,6 +25,7 @@ type tableWriter struct {
 	report      tableReport
 	lister      *snapshot.Lister
 	keys        *upsert.View
+	sources     upsert.Sources
 	maintenance *maintenance // nil if it is off
 
 	stagedIn *catalog.Table
@@ -53,6 +54,9 @@ func (w *tableWriter) stage(ctx context.Context, b *backlog, p *part) (*pending,
 	contents, err := w.choose(ctx, t, p, next)
 	if err != nil {
 		return nil, err
+	}
+	if next.Upsert != nil && next.Upsert.Truncates {
+		next.Version = truncatingVersion
 	}
 	var files []iceberg.DataFile
 	for to, extents := range contents {
@@ -100,7 +104,7 @@ func (w *tableWriter) choose(ctx context.Context, t *catalog.Table, p *part, nex
 	if err != nil {
 		return nil, err
 	}
-	prepared, contents, err := w.keys.Prepare(ctx, t, removed, w.target(t), p.changes)
+	prepared, contents, err := w.keys.Prepare(ctx, t, removed, w.target(t), p.changes, w.sources)
 	next.Upsert = &prepared
 	if err == nil {
 		w.staged = prepared.Removed.Without(t, removed)

@@ -30,6 +30,7 @@ type reader struct {
 	schemas *schema.Decoder
 	opener  typed.Opener
 	connect debezium.Connect
+	values  keyValues // of the last key; empty unless that is one of Debezium's
 }
 
 // Detect returns the format of a topic from its first usable record. The error is ErrSkip for a

@@ -26,7 +26,7 @@ var (
 		KeyColumn, PartitionColumn, OffsetColumn, TimestampColumn, PartitionTimeColumn, UnknownColumn,
 	}
 	// changeNames are those of the record columns for Debezium.
-	changeNames = []string{SourceMsColumn, SourcePositionColumn, FilledColumn, "_op", "_source"}
+	changeNames = []string{SourceMsColumn, SourcePositionColumn, SourceTableColumn, FilledColumn, "_op", "_source"}
 )
 
 // event is a record on its way to a row.
@@ -40,6 +40,7 @@ type event struct {
 	partition, offset, timestamp number
 	partitionTime                number // in microseconds
 	sourceMs, sourcePosition     int64
+	table                        []byte // see Row.Source
 	unknown                      []byte // the JSON of the values without a column; nil without any
 	room                         []byte // for any text
 }
@@ -102,7 +103,7 @@ type recordColumn struct {
 	types []iceberg.Type
 	// append appends a nullable datum.
 	append func(dst []byte, e *event) []byte
-	// asked says that a setting names it, so that a table of somebody else gets it too.
+	// asked says that a table of somebody else gets it too, although rows can do without it.
 	asked bool
 }
 
@@ -130,6 +131,10 @@ var upsertChangeColumns = []recordColumn{
 	{name: SourceMsColumn, types: longTypes, append: func(dst []byte, e *event) []byte { return number{e.sourceMs, true}.append(dst) }},
 	{name: SourcePositionColumn, types: longTypes, append: func(dst []byte, e *event) []byte { return number{e.sourcePosition, true}.append(dst) }},
 	{name: FilledColumn, types: stringTypes, append: func(dst []byte, _ *event) []byte { return append(dst, datum.NullBranch) }}, // see Layout.Fill
+	// A table that may get no columns does without it.
+	{name: SourceTableColumn, types: stringTypes, asked: true, append: func(dst []byte, e *event) []byte {
+		return datum.AppendNullable(dst, e.table, len(e.table) > 0)
+	}},
 }
 
 var appendChangeColumns = []recordColumn{

@@ -16,6 +16,7 @@ import (
 //
 // __dbz__physicalTableIdentifier is one of those values. It tells the rows of merged tables apart.
 func (r *reader) key(dst []byte, f Format, s *record.Slab, i int) (_ []byte, ok bool, err error) {
+	r.values.reset()
 	text, ok, err := typed.Key(context.Background(), r.schemas, s, i)
 	if !ok || err != nil {
 		return dst, false, err
@@ -28,7 +29,8 @@ func (r *reader) key(dst []byte, f Format, s *record.Slab, i int) (_ []byte, ok 
 	case err != nil, v.IsNull():
 		return dst, false, err
 	case f.Debezium && v.Data[0] == '{':
-		return appendValues(dst, v), true, nil
+		r.values.read(v)
+		return r.values.appendTo(dst), true, nil
 	case isConnect:
 		return append(dst, typed.Text(nil, v)...), true, nil
 	}
@@ -36,8 +38,8 @@ func (r *reader) key(dst []byte, f Format, s *record.Slab, i int) (_ []byte, ok 
 }
 
 // otherKey returns Row.OtherKey. Connect's header converters write a key as JSON. One that they
-// spell otherwise than the key converter matches no key.
-func (r *reader) otherKey(e *event) []byte {
+// spell otherwise than the key converter matches no key. keys may be nil.
+func (r *reader) otherKey(e *event, keys *Keys) []byte {
 	var text []byte
 	switch e.change.Op {
 	case debezium.Delete:
@@ -52,19 +54,54 @@ func (r *reader) otherKey(e *event) []byte {
 	if err != nil || v.Data[0] != '{' {
 		return nil
 	}
-	return appendValues(nil, v)
+	r.values.read(v)
+	if keys != nil {
+		keys.arrangeOther(e, &r.values)
+	}
+	return r.values.appendTo(nil)
 }
 
-// appendValues appends the only value of an object as JSON, or else an array of them.
-func appendValues(dst []byte, object datum.Value) []byte {
-	start, count := len(dst), 0
-	dst = append(dst, '[')
-	for _, member := range object.Members {
-		dst = appendCanonical(datum.AppendComma(dst), member)
-		count++
+// keyValues are the fields of one of Debezium's keys. They are valid until the next read.
+type keyValues struct {
+	fields []keyValue
+	text   []byte // which they point into
+}
+
+// keyValue has its value as JSON.
+type keyValue struct{ name, value []byte }
+
+func (k *keyValues) reset() { k.fields, k.text = k.fields[:0], reuse(k.text) }
+
+func (k *keyValues) read(object datum.Value) {
+	k.reset()
+	for name, member := range object.Members {
+		start := len(k.text)
+		k.text = appendCanonical(append(k.text, name...), member)
+		k.fields = append(k.fields, keyValue{k.text[start : start+len(name)], k.text[start+len(name):]})
 	}
-	if count == 1 && dst[start+1] != '[' { // an array keeps its brackets, or it could pass for several values
-		return append(dst[:start], dst[start+1:]...)
+}
+
+// index returns -1 if there is no such field.
+func (k *keyValues) index(name string) int {
+	for i := range k.fields {
+		if string(k.fields[i].name) == name {
+			return i
+		}
+	}
+	return -1
+}
+
+// appendTo appends the only value as JSON, or else an array of them.
+func (k *keyValues) appendTo(dst []byte) []byte {
+	if len(k.fields) == 1 && k.fields[0].value[0] != '[' { // an array keeps its brackets, or it could pass for several values
+		return append(dst, k.fields[0].value...)
+	}
+	dst = append(dst, '[')
+	for i, f := range k.fields {
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		dst = append(dst, f.value...)
 	}
 	return append(dst, ']')
 }
@@ -73,11 +110,17 @@ func appendValues(dst []byte, object datum.Value) []byte {
 func appendCanonical(dst []byte, v datum.Value) []byte {
 	start := len(dst)
 	dst, _ = v.Interpreted().AppendJSON(dst) // JSON and scalars always print
-	switch text := dst[start:]; {
-	case text[0] == '"' && bytes.IndexByte(text, '\\') >= 0:
+	text := dst[start:]
+	if text[0] == '"' && bytes.IndexByte(text, '\\') >= 0 {
 		return datum.AppendString(dst[:start], jsonscan.Unescape(nil, text[1:len(text)-1]))
-	case bytes.IndexByte(text, '.') >= 0 && !bytes.ContainsAny(text, `"[eE`):
-		return bytes.TrimSuffix(bytes.TrimRight(dst, "0"), []byte("."))
 	}
-	return dst
+	return dst[:start+len(trimFraction(text))]
+}
+
+// trimFraction removes the zeros at the end of a decimal, and leaves other JSON as it is.
+func trimFraction(text []byte) []byte {
+	if bytes.IndexByte(text, '.') < 0 || bytes.ContainsAny(text, `"[eE`) {
+		return text
+	}
+	return bytes.TrimSuffix(bytes.TrimRight(text, "0"), []byte("."))
 }

@@ -46,9 +46,12 @@ type Maker struct {
 	versions func() ([]*datum.Type, error) // of event's schema
 	checker  parquet.Checker
 
-	key, partition, scratch []byte
-	room                    [typed.RoomBytes]byte
-	text                    [1 << 10]byte
+	keys   *Keys  // may be nil
+	source string // of the last row, so that the next needs no new string
+
+	key, table, partition, scratch []byte
+	room                           [typed.RoomBytes]byte
+	text                           [1 << 10]byte
 }
 
 // NewMaker returns a Maker that needs Use before its first Row, and Close.
@@ -74,6 +77,10 @@ func NewMaker(o Options, f Format, upsert bool) *Maker {
 	return m
 }
 
+// UseKeys says what is known of the topic of the next records, which must be Debezium's upserts.
+// Row adds to it, and can then fail with a *KeyChange.
+func (m *Maker) UseKeys(k *Keys) { m.keys = k }
+
 // Close returns the Maker's memory to the pool of Options.Schemas.
 func (m *Maker) Close() { m.set.DropCache() }
 
@@ -97,8 +104,12 @@ func (m *Maker) Row(dst []byte, batch []record.View, s *record.Slab, i int) (row
 		return Row{}, err
 	}
 	row.Order, row.Creates = e.order(), e.change.Op == debezium.Create
+	if string(e.table) != m.source && len(e.table) > 0 {
+		m.source = string(e.table)
+	}
+	row.Source = m.source[:len(e.table)]
 	if m.upsert && row.Op != Truncate {
-		row.Key, row.OtherKey = e.key, m.reader.otherKey(e)
+		row.Key, row.OtherKey = e.key, m.reader.otherKey(e, m.keys)
 	}
 	if row.Op != Put {
 		if row.OtherKey != nil {
@@ -151,6 +162,8 @@ func (m *Maker) read(e *event) (op Op, err error) {
 	}
 	if m.upsert && e.change.Op != 0 {
 		e.sourceMs, e.sourcePosition = e.change.Source.Position()
+		m.table = e.change.Source.AppendTable(reuse(m.table))
+		e.table = m.table
 	}
 	if op == Truncate || m.mapping.Columns[KeyColumn] == 0 {
 		return op, nil
@@ -158,6 +171,10 @@ func (m *Maker) read(e *event) (op Op, err error) {
 	e.key, e.hasKey, err = m.reader.key(reuse(m.key), m.format, e.slab, e.index)
 	if err == nil && m.upsert && !e.hasKey {
 		err = errNoKey
+	}
+	if values := &m.reader.values; err == nil && m.keys != nil && len(values.fields) > 0 {
+		err = m.keys.arrange(e, values)
+		e.key = values.appendTo(e.key[:0])
 	}
 	m.key = e.key
 	return op, err

@@ -7,11 +7,11 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/apache/iceberg-go"
 
-	"github.com/sluicehq/sluice/actors/sink/internal/debezium"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/datafile"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 )
@@ -33,7 +33,7 @@ var placeholderTexts = map[string]bool{
 const placeholderUUID = "b68a35a7-17ad-35b3-af2a-ae46edb4545a"
 
 // maxPlaceholderBytes is above the size of its datum in any type.
-const maxPlaceholderBytes = 160
+const maxPlaceholderBytes = 512
 
 // isPlaceholder reports whether the value of a top-level column stands for its earlier value.
 func isPlaceholder(v datum.Value) bool {
@@ -65,12 +65,23 @@ func isPlaceholderList(v datum.Value) bool {
 	count, spelled, isItem := 0, 0, false
 	for items := datum.ItemsOf(v.Type, v.Data); items.Next(); count++ {
 		item := datum.Value{Type: v.Type.Items, Data: items.Data}
-		if count < len(placeholder) && debezium.Number(item) == int64(placeholder[count]) {
+		if count == spelled && count < len(placeholder) && isCharacter(item, placeholder[count]) {
 			spelled++
 		}
 		isItem = count == 0 && isPlaceholder(item)
 	}
 	return isItem || count == spelled && count == len(placeholder)
+}
+
+// isCharacter reports whether an item has the code of a character, also after its list has widened to fractions or text.
+func isCharacter(item datum.Value, char byte) bool {
+	item = item.Branch()
+	if item.IsNull() || !item.Type.IsScalar() {
+		return false
+	}
+	var room [64]byte
+	text, _ := item.AppendJSON(room[:0]) // scalars always print
+	return string(trimFraction(bytes.Trim(text, `"`))) == strconv.Itoa(int(char))
 }
 
 // appendPlaceholder appends a datum for which isPlaceholder holds, and reports whether the column has one.

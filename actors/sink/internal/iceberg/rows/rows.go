@@ -25,6 +25,7 @@ const (
 	PartitionTimeColumn  = "_partition_time"
 	SourceMsColumn       = "_source_ms"
 	SourcePositionColumn = "_source_position"
+	SourceTableColumn    = "_source_table"
 	UnknownColumn        = "_unknown"
 	FilledColumn         = "_filled"
 )
@@ -52,6 +53,8 @@ type Row struct {
 	// Key is the text of KeyColumn, for an upsert's Put or Delete. It is valid until the next Row.
 	Key   []byte
 	Order Order
+	// Source is the table in Debezium's database that an upsert is from; empty if the record does not say.
+	Source string
 	// Unchanged says that the row has Debezium's placeholder for a long value; see Layout.Fill.
 	Unchanged bool
 	// Creates says that Debezium calls the row new, so no earlier row of its key has its values.

@@ -18,6 +18,7 @@ type Target struct {
 type change struct {
 	key       Key
 	order     rows.Order
+	source    string // see rows.Row
 	row       spool.Extent
 	target    *Target // nil for a deletion
 	move      *move   // that it is half of, or whose old row has its unchanged values; may be nil
@@ -29,12 +30,12 @@ type change struct {
 
 // Changes are the records of one commit to one table, in the order of their arrival.
 type Changes struct {
-	log        *spool.Log
-	list       []change
-	targets    map[Target]*Target
-	truncation *rows.Order  // the latest
-	lastMove   *rows.Order  // see Removed.LastMove
-	layout     *rows.Layout // the latest, which has the columns of all rows; not nil if a change has a move
+	log         *spool.Log
+	list        []change
+	targets     map[Target]*Target
+	truncations map[string]rows.Order // the latest of each source table
+	lastMove    *rows.Order           // see Removed.LastMove
+	layout      *rows.Layout          // the latest, which has the columns of all rows; not nil if a change has a move
 
 	// The following are empty until View.Prepare.
 	moves    map[move]*halves
@@ -46,16 +47,16 @@ type Changes struct {
 
 // NewChanges keeps its rows in log.
 func NewChanges(log *spool.Log) *Changes {
-	return &Changes{log: log, targets: map[Target]*Target{}, moves: map[move]*halves{}, waiting: map[Key]move{}}
+	return &Changes{log: log, targets: map[Target]*Target{}, truncations: map[string]rows.Order{}, moves: map[move]*halves{}, waiting: map[Key]move{}}
 }
 
 // Add copies a row.
 func (c *Changes) Add(row *rows.Row, redriven bool) {
 	if row.Op == rows.Truncate {
-		c.truncation = later(c.truncation, new(row.Order))
+		noteLatest(c.truncations, row.Source, row.Order)
 		return
 	}
-	next := change{key: KeyOf(row.Key), order: row.Order, redriven: redriven, unchanged: row.Unchanged}
+	next := change{key: KeyOf(row.Key), order: row.Order, source: row.Source, redriven: redriven, unchanged: row.Unchanged}
 	next.move = moveOf(row, next.key)
 	data := row.Data
 	if row.Unchanged && row.Creates { // no former row of the key may fill it
@@ -100,13 +101,6 @@ func anyChange(*change) bool { return true }
 // addsRow reports whether ch, after choose, writes a key that the table knows nothing of.
 func addsRow(ch *change) bool { return ch.newKey && !ch.dropped && ch.target != nil }
 
-func later(a, b *rows.Order) *rows.Order {
-	if a == nil || b != nil && compare(*b, *a) >= 0 {
-		return b
-	}
-	return a
-}
-
 // highest returns the higher time and the higher position of two places, each of which may be nil.
 func highest(a, b *rows.Order) *rows.Order {
 	a, b = cmp.Or(a, b), cmp.Or(b, a)
@@ -124,28 +118,29 @@ type latest struct {
 
 // choose drops all changes but the latest of each key, and that too if the table knows a later one.
 // inTable is asked in the order of the keys, so that it reads each part of the index once.
-func (c *Changes) choose(truncation *rows.Order, inTable func(Key) (latest, error)) error {
+func (c *Changes) choose(removed *Removed, inTable func(Key) (latest, error)) error {
 	var previous *change // the last of this key that was not dropped
 	for _, i := range orderOfKeys(len(c.list), func(i int32) Key { return c.list[i].key }) {
 		next := &c.list[i]
 		if previous != nil && previous.key != next.key {
 			previous = nil
 		}
-		var known latest
-		var err error
-		switch {
-		case precedes(next.order, truncation):
-			next.dropped = true
-		case previous == nil:
-			known, err = inTable(next.key)
-		default:
-			known = latest{previous.order, true, previous.target == nil}
-		}
+		known, err := latestBefore(next, previous, inTable)
 		if err != nil {
 			return err
 		}
-		if known.found {
+		truncated := removed.truncates(next.source, next.order)
+		switch {
+		case !truncated && known.found:
 			c.weigh(next, known.order)
+		case truncated:
+			next.dropped = true
+			c.noteMove(next, previous, latest{})
+			if !known.found || known.deletes || compare(known.order, next.order) > 0 {
+				continue
+			}
+			// It deletes the row that it would replace, which may be of another source table.
+			*next = change{key: next.key, order: next.order}
 		}
 		next.newKey = !known.found || previous != nil && previous.newKey
 		c.noteMove(next, previous, known)
@@ -162,6 +157,14 @@ func (c *Changes) choose(truncation *rows.Order, inTable func(Key) (latest, erro
 		previous = next
 	}
 	return nil
+}
+
+// latestBefore takes the change of this commit that counts so far, or nil.
+func latestBefore(ch, previous *change, inTable func(Key) (latest, error)) (latest, error) {
+	if previous == nil {
+		return inTable(ch.key)
+	}
+	return latest{previous.order, true, previous.target == nil}, nil
 }
 
 // weigh drops ch if the latest that is known of its key is later.

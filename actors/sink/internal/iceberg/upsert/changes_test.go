@@ -35,7 +35,7 @@ func chosen(t *testing.T, inTable latest, truncation *rows.Order, list ...change
 	t.Helper()
 	c := NewChanges(nil)
 	c.list = list
-	err := c.choose(truncation, func(Key) (latest, error) { return inTable, nil })
+	err := c.choose(&Removed{Truncation: truncation}, func(Key) (latest, error) { return inTable, nil })
 	if err != nil {
 		t.Fatal(err)
 	}

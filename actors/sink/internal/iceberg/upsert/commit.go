@@ -22,18 +22,11 @@ type Prepared struct {
 	Truncates bool  `json:"truncates,omitempty"`
 }
 
-// What the operator is told of rows with placeholders.
-const (
-	lastingPlaceholders = "rows have Debezium's placeholder for an unchanged value, since the table had no earlier row that surely has it; " + placeholderAdvice
-	waitingPlaceholders = "rows whose key has changed have Debezium's placeholder for an unchanged value until the deletion of the old key is read; if this lasts while the sink has no lag, " + placeholderAdvice
-	placeholderAdvice   = "snapshot the source table again, and give it REPLICA IDENTITY FULL"
-)
-
 const forgottenDeletions = "a record is older than the deletions that the table remembers, so it may have brought a deleted row back; " +
 	"if it was redriven or the topic has grown, compare the table with its source"
 
 // Prepare chooses the changes that count, and returns their rows. removed is the table's.
-func (v *View) Prepare(ctx context.Context, t *catalog.Table, removed Removed, to datafile.Target, c *Changes) (Prepared, map[*Target][]spool.Extent, error) {
+func (v *View) Prepare(ctx context.Context, t *catalog.Table, removed Removed, to datafile.Target, c *Changes, sources Sources) (Prepared, map[*Target][]spool.Extent, error) {
 	if c.layout != nil { // a compaction may have rewritten the rows since the column was dropped
 		err := c.layout.CheckOrigins(t.Schema())
 		if err != nil {
@@ -47,10 +40,13 @@ func (v *View) Prepare(ctx context.Context, t *catalog.Table, removed Removed, t
 	if err != nil {
 		return Prepared{}, nil, err
 	}
+	truncated, err := v.truncate(ctx, t, &removed, c, sources)
+	if err != nil {
+		return Prepared{}, nil, err
+	}
 	reader := v.index.db.Read()
 	defer reader.Close()
-	removed.Truncation = later(removed.Truncation, c.truncation)
-	err = c.choose(removed.Truncation, func(key Key) (latest, error) {
+	err = c.choose(&removed, func(key Key) (latest, error) {
 		e, found, err := v.latest(reader, key)
 		return latest{e.order, found, found && e.file == 0}, cmp.Or(err, ctx.Err())
 	})
@@ -58,13 +54,16 @@ func (v *View) Prepare(ctx context.Context, t *catalog.Table, removed Removed, t
 		hasMoves, err = v.loadMoves(ctx, t, removed.Moves, c)
 	}
 	if err == nil {
-		err = v.fillUnchanged(ctx, reader, t, c, removed)
+		err = v.fillUnchanged(ctx, reader, t, c, removed.LastMove, truncated)
+	}
+	if err == nil {
+		removed.Lacking, err = v.lackingAfter(reader, removed.Lacking, truncated, c)
 	}
 	if err != nil {
 		return Prepared{}, nil, err
 	}
 	var deletions []deletion
-	chosen, placeholders := map[*Target][]spool.Extent{}, 0
+	chosen := map[*Target][]spool.Extent{}
 	for _, ch := range c.list {
 		switch {
 		case ch.dropped:
@@ -74,13 +73,8 @@ func (v *View) Prepare(ctx context.Context, t *catalog.Table, removed Removed, t
 			chosen[ch.target] = append(chosen[ch.target], ch.row)
 			if ch.unchanged && ch.move != nil {
 				c.waiting[ch.key] = *ch.move
-			} else if ch.unchanged {
-				placeholders++
 			}
 		}
-	}
-	if placeholders > 0 {
-		v.report.Warn(lastingPlaceholders)
 	}
 	if c.oldestMs(addsRow) <= removed.ForgottenMs {
 		v.report.Warn(forgottenDeletions)
@@ -92,11 +86,11 @@ func (v *View) Prepare(ctx context.Context, t *catalog.Table, removed Removed, t
 		return Prepared{}, nil, err
 	}
 	removed.LastMove = highest(removed.LastMove, c.lastMove)
-	v.report.WarnWhile(removed.Moves.Waiting > 0, waitingPlaceholders)
+	v.WarnOfPlaceholders(removed)
 	if len(deletions) > 0 {
 		removed, err = removed.with(ctx, t, to.Namer, deletions, c.oldestMs(anyChange))
 	}
-	return Prepared{removed, int64(len(deletions)), c.truncation != nil}, chosen, err
+	return Prepared{removed, int64(len(deletions)), len(c.truncations) > 0}, chosen, err
 }
 
 // Deletes writes the position deletes with which a prepared commit can follow the head of t.
@@ -159,6 +153,14 @@ func (v *View) replacedRows(ctx context.Context, t *catalog.Table, p Prepared, a
 	reader := v.index.db.Read()
 	defer reader.Close()
 	replaced := datafile.Deletes{}
+	if p.Truncates {
+		s, err := v.survey(ctx, t, &p.Removed)
+		if err != nil {
+			return nil, err
+		}
+		replaced = s.truncated
+		v.forgotten += s.count
+	}
 	for _, key := range keys {
 		e, found, err := v.rows.get(reader, key)
 		if err != nil {
@@ -168,13 +170,5 @@ func (v *View) replacedRows(ctx context.Context, t *catalog.Table, p Prepared, a
 			replaced.Add(f.FilePath(), e.position)
 		}
 	}
-	if !p.Truncates {
-		return replaced, nil
-	}
-	return replaced, v.rows.each(reader, func(e entry) {
-		if f := v.fileOf(e); f != nil && precedes(e.order, p.Removed.Truncation) {
-			replaced.Add(f.FilePath(), e.position)
-			v.forgotten++
-		}
-	})
+	return replaced, nil
 }

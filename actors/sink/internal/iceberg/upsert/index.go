@@ -138,13 +138,3 @@ func (s *space) get(reader persistence.TempMapReader, key Key) (e entry, found b
 	})
 	return e, found, err
 }
-
-func (s *space) each(reader persistence.TempMapReader, visit func(entry)) error {
-	return reader.Scan(s.prefix[:], func(value []byte) error {
-		e, err := decodeEntry(value)
-		if err == nil {
-			visit(e)
-		}
-		return err
-	})
-}

@@ -26,12 +26,15 @@ var keyColumns = []iceberg.NestedField{
 // originColumns are those by which a late change finds the rows that have left its key.
 var originColumns = []iceberg.NestedField{keyColumns[0], {Name: rows.FilledColumn, Type: iceberg.PrimitiveTypes.String}}
 
+// sourceColumns are those by which a truncation finds its rows.
+var sourceColumns = append([]iceberg.NestedField{{Name: rows.SourceTableColumn, Type: iceberg.PrimitiveTypes.String}}, keyColumns...)
+
 // projection returns the schema with which to read record columns from the files of t.
 func projection(t *catalog.Table, columns []iceberg.NestedField) (*parquet.Schema, error) {
 	fields := make([]iceberg.NestedField, len(columns))
 	for i, column := range columns {
 		column.ID = t.LastColumnID + 1 + i // which no file of t has, so it is null
-		if own, ok := t.Schema().FindFieldByName(column.Name); ok {
+		if own, ok := t.Schema().FindFieldByName(column.Name); ok && (column.Name != rows.SourceTableColumn || own.Type.Equals(column.Type)) {
 			column.ID = own.ID
 		}
 		fields[i] = column
@@ -57,6 +60,28 @@ func (v *View) scanOrigins(ctx context.Context, t *catalog.Table, visit func(Key
 		})
 		if err != nil {
 			return fmt.Errorf("find the rows that a late change corrects: %w", err)
+		}
+	}
+	return nil
+}
+
+// scanSources visits the live rows of t that have a key.
+func (v *View) scanSources(ctx context.Context, t *catalog.Table, visit func(f *file, position int64, key, source []byte, order rows.Order)) error {
+	schema, err := projection(t, sourceColumns)
+	if err != nil {
+		return err
+	}
+	for location, f := range v.byLocation {
+		isLive := func(position int64) bool { return !v.deleted.Has(location, position) }
+		err := datafile.Read(ctx, t.Files, f.DataFile, schema, isLive, func(position int64, row []byte) error {
+			source, rest := cutText(row)
+			if key, rest := cutText(rest); key != nil {
+				visit(f, position, key, source, orderOf(rest))
+			}
+			return nil
+		})
+		if err != nil {
+			return fmt.Errorf("find the rows that a TRUNCATE removes: %w", err)
 		}
 	}
 	return nil

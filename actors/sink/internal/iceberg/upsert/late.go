@@ -13,7 +13,7 @@ type corrections map[Key][]*change
 
 // correct gives the values of the late changes to the rows that have left those unchanged: the copies
 // of moves, the rows of this commit, and those of the table. It adds a change for each of the last.
-func (f *filler) correct(ctx context.Context, t *catalog.Table, removed Removed) error {
+func (f *filler) correct(ctx context.Context, t *catalog.Table, lastMove *rows.Order) error {
 	if len(f.late) == 0 {
 		return nil
 	}
@@ -32,7 +32,7 @@ func (f *filler) correct(ctx context.Context, t *catalog.Table, removed Removed)
 			return err
 		}
 	}
-	keys, err := f.keysToCorrect(ctx, t, removed.LastMove)
+	keys, err := f.keysToCorrect(ctx, t, lastMove)
 	if err != nil {
 		return err
 	}
@@ -47,7 +47,7 @@ func (f *filler) correct(ctx context.Context, t *catalog.Table, removed Removed)
 			return err
 		}
 	}
-	return f.correctTable(ctx, t, keys, by, removed.Truncation)
+	return f.correctTable(ctx, t, keys, by)
 }
 
 // correctCopy corrects the row that a move has removed. If its deletion came before any row, a late change is that row.
@@ -178,11 +178,11 @@ func (f *filler) keysToCorrect(ctx context.Context, t *catalog.Table, lastMove *
 }
 
 // correctTable is for keys of which this commit has no row and no deletion.
-func (f *filler) correctTable(ctx context.Context, t *catalog.Table, keys map[Key]bool, by corrections, truncation *rows.Order) error {
+func (f *filler) correctTable(ctx context.Context, t *catalog.Table, keys map[Key]bool, by corrections) error {
 	var all []*change
 	for key := range keys {
 		ch := &change{key: key}
-		_, err := f.want(ch, func(o rows.Order) bool { return !precedes(o, truncation) })
+		_, err := f.wantUntruncated(ch)
 		if err != nil {
 			return err
 		}

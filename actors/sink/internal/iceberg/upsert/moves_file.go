@@ -71,7 +71,7 @@ func (v *View) loadMoves(ctx context.Context, t *catalog.Table, file movesFile, 
 		clear(c.moves)
 		clear(c.waiting)
 		if file.Waiting > 0 {
-			v.report.Warn(lastingPlaceholders)
+			v.report.Warn(untrackedPlaceholders)
 		}
 	case err != nil:
 		return false, fmt.Errorf("read the changes of keys in %s: %w; if it is damaged, delete it, which can leave Debezium's placeholders in rows", file.location(t), err)
@@ -146,7 +146,7 @@ func (v *View) saveMoves(ctx context.Context, to datafile.Target, c *Changes) (f
 		return file, fmt.Errorf("write the changes of keys: %w", err)
 	}
 	if file.Waiting < len(c.waiting) {
-		v.report.Warn(lastingPlaceholders)
+		v.report.Warn(untrackedPlaceholders)
 	}
 	v.waiting, v.waitingIn = c.waiting, file
 	return file, nil

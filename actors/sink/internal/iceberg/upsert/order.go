@@ -58,10 +58,15 @@ func replaces(change, known rows.Order, redriven bool) bool {
 	if change.Partition == known.Partition && !redriven {
 		return true
 	}
-	if change.Partition == known.Partition {
+	if change.Partition == known.Partition && !isPlaced(change, known) {
 		return change.Offset >= known.Offset
 	}
 	return compare(change, known) >= 0
+}
+
+// isPlaced reports whether the database's log orders two changes. Their offsets need not, if topics share the table.
+func isPlaced(a, b rows.Order) bool {
+	return a.SourceMs != 0 && b.SourceMs != 0 && comparePlaces(a, b) != 0
 }
 
 // comparePlaces orders changes by the database's log. It returns 0 if time and position disagree:

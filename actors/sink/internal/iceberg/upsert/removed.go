@@ -20,17 +20,21 @@ import (
 // Removed is what a table remembers of the keys that it no longer has, so that an older change
 // which comes late does not bring one back. It is a table property; persistence/FORMAT.md describes it.
 type Removed struct {
-	// Truncation is the latest one.
+	// Truncations has the latest of each source table.
+	Truncations map[string]rows.Order `json:"truncations,omitempty"`
+	// Truncation is the latest that an earlier release has applied to all rows.
 	Truncation *rows.Order `json:"truncation,omitempty"`
 	// LastMove has the highest time and position of the moves that have carried unchanged values.
 	// A change after it concerns only the row of its own key.
 	LastMove *rows.Order `json:"lastMove,omitempty"`
 	// Lists have the latest deletions, oldest first.
 	Lists []keyList `json:"lists,omitempty"`
-	// ForgottenMs is the highest timestamp of the deletions that Lists no longer have.
+	// ForgottenMs is the highest timestamp of the deletions that Lists no longer have, and of the forgotten Truncations.
 	ForgottenMs int64 `json:"forgottenMs,omitempty"`
 	// Moves has the latest changes of keys, with the rows of the old keys.
 	Moves movesFile `json:"moves,omitzero"`
+	// Lacking has the keys of up to maxLacking rows with placeholders that wait for no move.
+	Lacking []Key `json:"lacking,omitempty"`
 }
 
 // keyList is a file in the table's metadata directory with deletions, oldest first.
@@ -82,6 +86,22 @@ func (r Removed) listed() int64 {
 		return 0
 	}
 	return r.total() - (r.Lists[0].End - r.Lists[0].Count)
+}
+
+// Forgotten returns ForgottenMs, or the higher timestamp of a list that another engine has deleted.
+func (r Removed) Forgotten(ctx context.Context, t *catalog.Table) (ms int64, _ error) {
+	for _, l := range slices.Backward(r.Lists) {
+		if l.LatestMs <= r.ForgottenMs {
+			continue
+		}
+		_, err := t.Files.ReadAll(ctx, l.location(t))
+		if errors.Is(err, fs.ErrNotExist) {
+			r.ForgottenMs = l.LatestMs
+		} else if err != nil {
+			return 0, fmt.Errorf("read the deleted keys: %w", err)
+		}
+	}
+	return r.ForgottenMs, nil
 }
 
 // Without returns the locations of the files that r has and other has not.

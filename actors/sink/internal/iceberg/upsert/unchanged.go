@@ -15,6 +15,8 @@ type filler struct {
 	*Changes
 	view   *View
 	reader persistence.TempMapReader
+	// truncated are the rows of the table that this commit's truncations remove.
+	truncated datafile.Deletes
 	// wanted has the changes that take values from the rows of the table, by position.
 	wanted map[source]map[int64][]wish
 }
@@ -32,8 +34,8 @@ type source struct {
 
 // fillUnchanged gives the rows with placeholders their earlier values. It adds a change for each
 // row of the table whose values this commit brings.
-func (v *View) fillUnchanged(ctx context.Context, reader persistence.TempMapReader, t *catalog.Table, c *Changes, removed Removed) error {
-	f := filler{c, v, reader, map[source]map[int64][]wish{}}
+func (v *View) fillUnchanged(ctx context.Context, reader persistence.TempMapReader, t *catalog.Table, c *Changes, lastMove *rows.Order, truncated datafile.Deletes) error {
+	f := filler{c, v, reader, truncated, map[source]map[int64][]wish{}}
 	staying, err := f.wantReplacedRows()
 	if err == nil {
 		err = f.wantRemovedRows()
@@ -41,7 +43,7 @@ func (v *View) fillUnchanged(ctx context.Context, reader persistence.TempMapRead
 	if err != nil {
 		return err
 	}
-	waiting, err := f.wantWaitingRows(removed.Truncation)
+	waiting, err := f.wantWaitingRows()
 	if err == nil {
 		err = f.read(ctx, t)
 	}
@@ -64,7 +66,7 @@ func (v *View) fillUnchanged(ctx context.Context, reader persistence.TempMapRead
 	for _, ch := range waiting {
 		c.list = append(c.list, *ch)
 	}
-	return f.correct(ctx, t, removed)
+	return f.correct(ctx, t, lastMove)
 }
 
 // want asks for the table's row of the key of ch, unless that is another row: one from before the
@@ -92,6 +94,15 @@ func (f *filler) want(ch *change, isOwn func(rows.Order) bool) (found bool, _ er
 	}
 	f.wanted[from][e.position] = append(f.wanted[from][e.position], wish{ch, e.order})
 	return true, nil
+}
+
+// wantUntruncated is want for a row that would be written again, which must not outlast its truncation.
+func (f *filler) wantUntruncated(ch *change) (found bool, _ error) {
+	e, _, err := f.view.rows.get(f.reader, ch.key)
+	if file := f.view.fileOf(e); err != nil || file != nil && f.truncated.Has(file.FilePath(), e.position) {
+		return false, err
+	}
+	return f.want(ch, func(rows.Order) bool { return true })
 }
 
 // wantReplacedRows returns the changes that count and have placeholders.
@@ -136,7 +147,7 @@ func (f *filler) wantRemovedRows() error {
 
 // wantWaitingRows returns a change for each row that this commit leaves alone, and whose wait it ends.
 // It leaves in f.waiting only the rows that stay as they are.
-func (f *filler) wantWaitingRows(truncation *rows.Order) (ended []*change, _ error) {
+func (f *filler) wantWaitingRows() (ended []*change, _ error) {
 	for i := range f.list {
 		if !f.list[i].dropped {
 			delete(f.waiting, f.list[i].key)
@@ -147,7 +158,7 @@ func (f *filler) wantWaitingRows(truncation *rows.Order) (ended []*change, _ err
 			continue
 		}
 		ch := &change{key: key, move: &m}
-		found, err := f.want(ch, func(o rows.Order) bool { return !precedes(o, truncation) })
+		found, err := f.wantUntruncated(ch)
 		if err != nil {
 			return nil, err
 		}

@@ -173,7 +173,7 @@ func (v *View) followRemoved(ctx context.Context, t *catalog.Table, removed Remo
 			return list.read(ctx, t, v.remembered, func(d deletion) error { return put(d.key, entry{order: d.order}) })
 		})
 		if errors.Is(err, fs.ErrNotExist) { // other engines take it for an orphan after some days
-			v.report.Warn(fmt.Sprintf("%s is gone, so a redriven dead letter that is older than it can bring a deleted row back", list.location(t)))
+			v.report.Warn(fmt.Sprintf("%s is gone, so a record that is older than it can bring a deleted row back; such dead letters are redriven only by force", list.location(t)))
 		} else if err != nil {
 			return err
 		}
