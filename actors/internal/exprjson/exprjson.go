@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"strconv"
 	"strings"
 	"unsafe"
 
@@ -20,38 +19,19 @@ const ElementSize = 16
 // Charge takes bytes from a budget, and fails once it is used up.
 type Charge func(bytes int) error
 
-// Encode encodes v on one line.
-func Encode(v any, use Charge) (string, error) {
+// Encode encodes v on one line. A float64 stays a fraction.
+func Encode(v any, use Charge) (string, error) { return (*Spellings)(nil).Encode(v, use) }
+
+// Encode is the function of that name, with the fractions that s knows as they were read.
+func (s *Spellings) Encode(v any, use Charge) (string, error) {
 	if err := Measure(v, use); err != nil {
 		return "", err
 	}
 	var out bytes.Buffer
 	e := json.NewEncoder(&out)
 	e.SetEscapeHTML(false)
-	err := e.Encode(v)
-	if _, ok := errors.AsType[*json.UnsupportedTypeError](err); ok {
-		err = e.Encode(withTextKeys(v))
-	}
+	err := e.Encode(s.encodable(v, 0))
 	return strings.TrimSuffix(out.String(), "\n"), err
-}
-
-// withTextKeys copies v for encoding/json, which refuses the maps of fromPairs.
-func withTextKeys(v any) any {
-	switch value := reflect.ValueOf(v); {
-	case value.Kind() == reflect.Map:
-		object := map[string]any{}
-		for key, member := range value.Seq2() {
-			object[fmt.Sprint(key)] = withTextKeys(member.Interface())
-		}
-		return object
-	case value.Kind() == reflect.Slice && value.Type().Elem().Kind() == reflect.Interface:
-		items := make([]any, value.Len())
-		for i := range items {
-			items[i] = withTextKeys(value.Index(i).Interface())
-		}
-		return items
-	}
-	return v
 }
 
 // Measure charges the size of v's encoding before it is made: v may hold one array many times.
@@ -93,7 +73,10 @@ func (c *valueCounter) Leave(jsonscan.Span)            { *c++ }
 const decodedValueSize = 4 * ElementSize
 
 // Decode decodes what the json interceptor accepts. Integers stay exact.
-func Decode(text string, use Charge) (any, error) {
+func Decode(text string, use Charge) (any, error) { return (*Spellings)(nil).Decode(text, use) }
+
+// Decode is the function of that name, and notes the fractions in s.
+func (s *Spellings) Decode(text string, use Charge) (any, error) {
 	var values valueCounter
 	scanner := jsonscan.Scanner{Visitor: &values}
 	if !scanner.Scan(unsafe.Slice(unsafe.StringData(text), len(text))) {
@@ -108,28 +91,5 @@ func Decode(text string, use Charge) (any, error) {
 	if err := d.Decode(&v); err != nil {
 		return nil, err
 	}
-	return withNumbers(v), nil
-}
-
-// withNumbers replaces each json.Number with an int or a float64. One that fits neither stays,
-// so that it is written as it was read.
-func withNumbers(v any) any {
-	switch v := v.(type) {
-	case json.Number:
-		if n, err := strconv.Atoi(string(v)); err == nil {
-			return n
-		}
-		if f, err := v.Float64(); err == nil && strings.ContainsAny(string(v), ".eE") {
-			return f
-		}
-	case []any:
-		for i := range v {
-			v[i] = withNumbers(v[i])
-		}
-	case map[string]any:
-		for name := range v {
-			v[name] = withNumbers(v[name])
-		}
-	}
-	return v
+	return s.withNumbers(v, 0), nil
 }

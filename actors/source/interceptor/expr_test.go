@@ -40,6 +40,21 @@ func TestExprResultsBecomeText(t *testing.T) {
 	}
 }
 
+func TestExprKeepsFractionsAndTheSpellingOfUntouchedNumbers(t *testing.T) {
+	const body = `{"a":10.0,"b":1.10,"c":1.1,"d":12345678901234567.89,"e":12345678901234567.88,"id":18446744073709551615,"l":[2.50,2.5,1E3],"n":4}`
+	for source, want := range map[string]string{
+		`fromPairs(toPairs(json))`:                          body,
+		`{x: json.a, y: json.l[2]}`:                         `{"x":10.0,"y":1E3}`,
+		`[json.a * 2, json.n / 2, json.n * 2, int(json.a)]`: `[20.0,2.0,8,10]`,
+		`json.a + 1`: `11.0`,
+	} {
+		one, _ := newRejecting(t, "expr", "body", source)
+		check(t, intercept(t, one, bodies(body)), "|"+want)
+	}
+	one, _ := newRejecting(t, "expr", "headers.a", "json.a", "headers.b", "json?.b", "headers.c", "floor(json.a)")
+	check(t, intercept(t, one, bodies(`{"a":10.0,"b":1.10}`)), `a=10.0;b=1.10;c=10;|{"a":10.0,"b":1.10}`)
+}
+
 func TestAFailedExpressionLeavesTheEventAsItCame(t *testing.T) {
 	kv := []string{"headers.a", `"new"`, "headers.n", `body startsWith "#" ? 0 : json.n + 1`}
 	in := []string{`a=old|{"n":1}`, `a=old|{"n":"x"}`, `a=old|{`, `a=old|#`}

@@ -20,10 +20,14 @@ type limits struct {
 type budget struct {
 	limits            limits
 	iterations, bytes int
-	started           time.Time // at the first iteration
+	started           time.Time          // at the first iteration
+	spellings         exprjson.Spellings // of the JSON that was decoded
 }
 
-func (b *budget) reset() { b.iterations, b.bytes = 0, 0 }
+func (b *budget) reset() {
+	b.iterations, b.bytes = 0, 0
+	b.spellings.Reset()
+}
 
 // iterate counts one iteration of a loop and returns its argument. Time is limited too, since an
 // iteration may search a large body.

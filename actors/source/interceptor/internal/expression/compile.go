@@ -31,6 +31,7 @@ type program struct {
 	property, source string
 	code             *vm.Program
 	usesBody         bool
+	copies           bool     // its result is a field as it stands
 	headers          []string // that it names
 }
 
@@ -65,6 +66,10 @@ func (in *Interceptor) compile(s topologies.Settings, property string, result ex
 		}
 		s.Fail(property, why)
 		return nil
+	}
+	switch p.code.Node().(type) {
+	case *ast.MemberNode, *ast.ChainNode:
+		p.copies = true
 	}
 	p.usesBody, p.headers = patch.usesBody, patch.headers
 	in.usesHeaders = in.usesHeaders || patch.usesHeaders

@@ -184,7 +184,7 @@ func (in *Interceptor) run(out *output) error {
 	}
 	results := in.results
 	if err == nil && !out.remove {
-		results, err = in.budget.appendValue(results, v)
+		results, err = in.budget.appendValue(results, v, out.header == "" || out.copies)
 	}
 	if err == nil {
 		in.results, out.end = results, len(results)
