@@ -16,11 +16,16 @@ import (
 
 // AppendJSON appends v on one line. Times are text and decimals are numbers, so that people can
 // filter by them. Map keys are sorted.
-func (v Value) AppendJSON(dst []byte) ([]byte, error) {
+func (v Value) AppendJSON(dst []byte) ([]byte, error) { return v.appendJSON(dst, false) }
+
+// AppendTypedJSON also writes a whole float as 10.0, for readers that take a field's type from its first value.
+func (v Value) AppendTypedJSON(dst []byte) ([]byte, error) { return v.appendJSON(dst, true) }
+
+func (v Value) appendJSON(dst []byte, fractions bool) ([]byte, error) {
 	if v.IsJSON {
 		return jsonscan.AppendCompact(dst, v.Data), nil
 	}
-	p := printer{out: dst, start: len(dst), growth: GrowthOf(len(v.Data))}
+	p := printer{out: dst, start: len(dst), growth: GrowthOf(len(v.Data)), fractions: fractions}
 	defer p.growth.End()
 	if p.value(v.Type, v.Data); p.full() {
 		return dst, ErrTooLarge
@@ -30,9 +35,10 @@ func (v Value) AppendJSON(dst []byte) ([]byte, error) {
 
 // printer stops soon after MaxBytes: names can make JSON far larger than its datum.
 type printer struct {
-	out    []byte
-	start  int
-	growth Growth
+	out       []byte
+	start     int
+	growth    Growth
+	fractions bool // see AppendTypedJSON
 }
 
 func (p *printer) full() bool { return !p.growth.Fits(len(p.out) - p.start) }
@@ -183,7 +189,11 @@ func (p *printer) scalar(v Value) {
 	case t.isInteger():
 		p.out = strconv.AppendInt(p.out, v.long(), 10)
 	case t.isFloat():
+		start := len(p.out)
 		p.out = printFloat(p.out, v.float(), t.bits())
+		if p.fractions && !bytes.ContainsAny(p.out[start:], `.e"`) {
+			p.out = append(p.out, ".0"...)
+		}
 	case t.Kind == Enum:
 		p.out = AppendString(p.out, t.symbol(v.long()))
 	case t.Kind == Record: // a time or decimal that is out of range

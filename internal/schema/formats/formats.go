@@ -88,7 +88,7 @@ func decode(s schema.Schema, payload []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return v.AppendJSON(make([]byte, 0, min(2*len(payload)+256, 64<<10)))
+	return v.AppendTypedJSON(make([]byte, 0, min(2*len(payload)+256, 64<<10)))
 }
 
 // Incompatibilities lists why next, of a format, may not follow the earlier versions, which are in ascending order.
