@@ -2,11 +2,15 @@ package source
 
 import (
 	"bytes"
+	"context"
 	"errors"
+	"log/slog"
 	"slices"
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/source/internal/containerlog"
+	"github.com/sluicehq/sluice/actors/source/internal/csvtext"
+	"github.com/sluicehq/sluice/actors/source/internal/fileio"
 	"github.com/sluicehq/sluice/actors/source/internal/multiline"
 	"github.com/sluicehq/sluice/internal/java/charsets"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -15,9 +19,19 @@ import (
 )
 
 // SplitSample cuts text into the events that a source with these settings would make of it: it
-// decodes it, unwraps a container's log and joins lines. It calls each with every body and the
+// decodes it, unwraps a container's log and joins lines. It lends each a batch of every event, with the
 // number of its first line, and touches nothing else.
-func SplitSample(s topologies.Settings, text []byte, each func(line int, body []byte)) error {
+func SplitSample(s topologies.Settings, text []byte, log *slog.Logger, each func(line int, event *record.Slab)) error {
+	var csv *csvtext.Config
+	if csvtext.ReadsFiles(s) {
+		csv = csvtext.OfSource(s)
+	}
+	eachBody := func(line int, body []byte) {
+		event := record.NewSlab(0)
+		defer event.Release()
+		event.Append(body)
+		each(line, event)
+	}
 	has := func(s topologies.Settings, property string) bool {
 		_, ok := s.Kind().Property(property)
 		return ok
@@ -28,9 +42,15 @@ func SplitSample(s topologies.Settings, text []byte, each func(line int, body []
 			name = s.String(property)
 		}
 	}
+	if csv != nil && !s.Has("inputCharset") {
+		name = fileio.MarkedCharset(text, utf8Charset()).Name()
+	}
 	text, err := decodeSample(name, text)
 	if err != nil {
 		return err
+	}
+	if csv != nil {
+		return splitCSV(csv.NewFile(log, nil), text, each)
 	}
 	joining := s
 	for _, part := range topologies.Parts(s.Kind(), s.Values()) {
@@ -40,17 +60,17 @@ func SplitSample(s topologies.Settings, text []byte, each func(line int, body []
 	}
 	var joiner *multiline.Joiner
 	if has(joining, "multiline") {
-		joiner = multiline.New(joining)
+		joiner = multiline.ForStream(joining)
 	}
 	if err := s.Err(); err != nil {
 		return err
 	}
 	if has(s, "format") && strings.EqualFold(s.String("format"), "container") {
 		limits := containerlog.Limits{BatchSize: s.Int("batchSize"), LineBytes: s.Int("multilineMaxBytes"), Timeout: multiline.Timeout(s)}
-		splitContainerLog(containerlog.NewJoiner(joiner, limits), text, each)
+		splitContainerLog(containerlog.NewJoiner(joiner, limits), text, eachBody)
 		return nil
 	}
-	splitLines(joiner, text, each)
+	splitLines(joiner, text, eachBody)
 	return nil
 }
 
@@ -67,6 +87,35 @@ func decodeSample(name string, text []byte) ([]byte, error) {
 		return nil, errors.New("the text is in UTF-16; state that as its character set")
 	}
 	return text, nil
+}
+
+func utf8Charset() *charsets.Charset {
+	charset, _ := charsets.Lookup("UTF-8") // it is built in
+	return charset
+}
+
+func splitCSV(file *csvtext.File, text []byte, each func(line int, event *record.Slab)) error {
+	content := csvtext.Text{ReaderAt: bytes.NewReader(text), Charset: utf8Charset(), Size: int64(len(text)), Ends: true}
+	if len(text) == 0 {
+		return nil
+	}
+	if _, err := file.Seek(context.Background(), content, 0); err != nil {
+		return err
+	}
+	for line, at := 1, 0; at < len(text); {
+		body := text[at:]
+		if end := file.IndexEnd(body, int64(at), true); end >= 0 {
+			body = body[:end]
+		}
+		at += len(body) + 1
+		event := record.NewSlab(0)
+		event.Append(bytes.TrimSuffix(body, []byte("\r")))
+		file.Mark(event, int64(at))
+		each(line, event)
+		event.Release()
+		line += bytes.Count(body, []byte("\n")) + 1
+	}
+	return nil
 }
 
 // splitLines joins lines unless joiner is nil.

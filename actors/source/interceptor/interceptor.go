@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/redaction"
+	"github.com/sluicehq/sluice/actors/source/internal/csvtext"
 	"github.com/sluicehq/sluice/internal/faultpoint"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -39,7 +40,7 @@ type Env struct {
 	Routes func(header string) bool
 
 	selectorHeader string
-	fromFiles      bool // the source is taildir or spooldir
+	fromFiles      bool // see lineparse.Env.FromFiles
 	copies         func() redaction.Copies
 }
 
@@ -97,7 +98,7 @@ func named(source topologies.Settings, name string, env Env) (Interceptor, error
 	if env.Log == nil {
 		env.Log = slog.New(slog.DiscardHandler)
 	}
-	env.fromFiles = source.Kind().Name == "taildir" || source.Kind().Name == "spooldir"
+	env.fromFiles = csvtext.ReadsFiles(source) && csvtext.ParserOf(source) == name
 	env.copies = func() redaction.Copies { return copiesBefore(source, name) }
 	selected, _ := source.Value("selector.header")
 	env.selectorHeader = cmp.Or(strings.TrimSpace(selected.Text), "flume.selector.header")

@@ -77,9 +77,6 @@ func parseBatch(in interceptor.Interceptor, line []byte) {
 
 func TestParseAllocatesNothingPerEvent(t *testing.T) {
 	for _, c := range parseCases {
-		if c.name == "csv" { // encoding/csv makes a string of each record
-			continue
-		}
 		in, _ := newRejecting(t, "parse", c.settings...)
 		if body := parsed(t, in, c.line); strings.Contains(body, "_parse_error") {
 			t.Fatalf("%s: got %s, want fields", c.name, body)

@@ -3,10 +3,6 @@ package interceptor_test
 import (
 	"strings"
 	"testing"
-
-	"github.com/sluicehq/sluice/actors/source/interceptor"
-	"github.com/sluicehq/sluice/topologies"
-	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 func TestParseReadsLogfmt(t *testing.T) {
@@ -31,33 +27,14 @@ func TestParseReadsCSV(t *testing.T) {
 		`2, "a,b",-,01/02/2024,,`, `{"id":2,"Full Name":"a,b","time":"01/02/2024"}`,
 		"id,full_name,geo.zip,time,", "dropped",
 		"3, a , 4 ,", `{"id":3,"Full Name":" a ","geo":{"zip":4}}`,
-		"time,id,geo.zip,Full Name", "this header line has the columns in another order than the property columns",
-		"1;a;b;c", "expected 4 values separated by ',', found 1",
-		"1,a,b,c,d", "expected 4 values separated by ',', found 5",
-		`1,"a`, `value 2: extraneous or missing " in quoted-field`,
+		"1;a;b;c", `the values seem to be separated by ";", not ","; set delimiter`,
+		"1,a,b,c,d", `expected 4 values separated by ",", found 5`,
+		`1,"a"b`, `value 2: expected "," after the closing quote`,
 		"1,a,b,c\n2,a,b,c", "the body has more than one record",
-		",,,", "the line is empty")
+		",,,", "dropped",
+		"", "dropped",
+		"time,id,geo.zip,Full Name", inDoubt)
 	checkParsed(t, []string{"format", "csv", "columns", "a b c", "delimiter", "tab", "header", "X\tY y\tZ"}, "X\tY y\tZ", "dropped", "1,5\t\tx", `{"a":"1,5","c":"x"}`)
-}
-
-func TestParseStopsAtAFileWithAnotherOrderOfColumns(t *testing.T) {
-	for _, source := range []string{"taildir", "spooldir"} {
-		chain, err := interceptor.Chain(topologies.SettingsOf(kinds.Source, source, map[string]string{
-			"interceptors": "i", "interceptors.i.type": "parse", "interceptors.i.format": "csv", "interceptors.i.columns": "from,to",
-		}), interceptor.Env{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		check(t, intercept(t, chain[0], bodies("from,to", "tom,fay")), `|{"from":"tom","to":"fay"}`)
-		for _, header := range []string{"to,from", "\ufeff\"To\", From,\r"} {
-			batch := bodies("a,b", header, "b,a")
-			err = chain[0].Intercept(batch)
-			if err == nil || !strings.Contains(err.Error(), "another order") || batch.Len() != 3 || string(batch.Body(0)) != "a,b" {
-				t.Errorf("%s with the header %q: got %v and %d lines, want an error and an unchanged batch", source, header, err, batch.Len())
-			}
-			batch.Release()
-		}
-	}
 }
 
 func TestParseDropsTheStatedHeaderWhateverItsOrder(t *testing.T) {

@@ -83,19 +83,52 @@ func TestParseReplacesTheTimestampUnlessItIsPreserved(t *testing.T) {
 	}
 }
 
-func TestParseGivesValuesTheirTypesOrKeepsTheirText(t *testing.T) {
+func TestParseGivesValuesTheirDeclaredTypesOrRefusesTheLine(t *testing.T) {
 	for typ, values := range map[string][]string{
-		"int":    {"7", "7", "007", "7", "-3", "-3", "+3", "3", "0", "0", "1.5", `"1.5"`, "1,234", `"1,234"`, "9223372036854775808", `"9223372036854775808"`},
-		"float":  {"7", "7.0", "0.000", "0.000", ".5", "0.5", "1e3", "1000.0", "1,5", `"1,5"`, "NaN", `"NaN"`, "0x1p2", `"0x1p2"`, "1e999", `"1e999"`},
-		"bool":   {"TRUE", "true", "0", "false", "maybe", `"maybe"`},
+		"int": {"7", "7", "007", "7", "-3", "-3", "+3", "3", "0", "0", "3.0", "3", "9223372036854775807", "9223372036854775807", "NULL", "null",
+			"1.5", "", "1,234", "", "9223372036854775808", ""},
+		"float": {"7", "7.0", "0.000", "0.000", ".5", "0.5", "1e3", "1000.0", "0.1234567890123456789012", "0.12345678901234568", "1e30", "1e+30",
+			"1,5", "", "0.1, 0.2", "", "NaN", "", "0x1p2", "", "1e999", ""},
+		"bool":   {"TRUE", "true", "0", "false", "maybe", ""},
+		"time":   {"2024-03-05 10:00:00", `"2024-03-05T10:00:00Z"`, "never", ""},
 		"string": {"7", `"7"`, "-", `"-"`, "\x01\xff😀", `"\u0001\\xFF😀"`},
-		"auto": {"7", "7", "-0.50", "-0.50", "true", "true", "007", `"007"`, "1e5", `"1e5"`, "1e-05", "0.00001", "2.5E+03", "2500.0", "+49", `"+49"`, "1.", `"1."`, "1.2.3", `"1.2.3"`,
-			"9223372036854775807", "9223372036854775807", "9223372036854775808", `"9223372036854775808"`},
 	} {
 		for i := 0; i < len(values); i += 2 {
-			checkParsed(t, []string{"format", "regex", "pattern", "(?<v>.*)", "types.v", typ}, values[i], `{"v":`+values[i+1]+"}")
+			want := `{"v":` + values[i+1] + "}"
+			if values[i+1] == "" {
+				want = "v is no " + typ + "; set types.v = string if it may be any text"
+			}
+			checkParsed(t, []string{"format", "regex", "pattern", "(?<v>.*)", "types.v", typ}, values[i], want)
 		}
 	}
+}
+
+func TestADeclaredNumberIsNeverText(t *testing.T) {
+	checkParsed(t, []string{"format", "json", "types.upstream_time", "float", "types.upstream_status", "int", "types.s", "string", "types.s.n", "int"},
+		`{"upstream_time":"","upstream_status":"-","s":""}`, `{"upstream_time":null,"upstream_status":null,"s":""}`,
+		`{"upstream_time":10,"s":{"n":1}}`, `{"upstream_time":10.0,"s":"{\"n\":1}"}`,
+		`{"upstream_time":"0.1, - : 0.200","upstream_status":"502, 200"}`,
+		`{"upstream_time":0.300,"upstream_status":200,"upstream_time_all":"0.1, - : 0.200","upstream_status_all":"502, 200"}`,
+		`{"upstream_time":[1]}`, "upstream_time is no float; set types.upstream_time = string if it may be any text")
+	checkParsed(t, []string{"format", "logfmt", "types.n", "int"},
+		`n=- a=1`, `{"n":null,"a":1}`,
+		`n=""`, `{"n":null}`,
+		`a=1 n`, "n is no int; set types.n = string if it may be any text")
+}
+
+func TestParseGuessesNoNumberThatMayBeAnIdentifier(t *testing.T) {
+	logfmt := []string{"format", "logfmt"}
+	for _, number := range []string{"7", "0", "-0.50", "19.90", "20.0", "true", "9007199254740992", "0.30000000000000004", "1.500000000000000000"} {
+		checkParsed(t, logfmt, "v="+number, `{"v":`+number+"}")
+	}
+	for _, text := range []string{"007", "+49", "-0", "1e5", "1e-05", "2.5E+03", "1.", "1.2.3", "9007199254740993", "0.12345678901234567891", "9007199254740993.0"} {
+		checkParsed(t, logfmt, "v="+text, `{"v":"`+text+`"}`)
+	}
+	checkParsed(t, logfmt,
+		"id=1 version=1.10 appVersion=2.0 zipcode=1.50 release_no=1.20 SKU=1.10", `{"id":1,"version":"1.10","appVersion":"2.0","zipcode":"1.50","release_no":"1.20","SKU":"1.10"}`,
+		"paid=1.10 build_seconds=1.50", `{"paid":1.10,"build_seconds":1.50}`,
+		"a=1.9 b=2.5 c=1.0 price=1.9", `{"a":1.9,"b":2.5,"c":1.0,"price":1.9}`,
+		"a=1.10 b=1.10 c=1.10 price=1.10", `{"a":"1.10","b":1.10,"c":1.10,"price":1.10}`)
 }
 
 func TestParseRefusesSettingsWithThePropertyAndTheNextStep(t *testing.T) {
@@ -124,8 +157,8 @@ func TestParseRefusesSettingsWithThePropertyAndTheNextStep(t *testing.T) {
 		"time.format: the pattern needs a month":           {"format", "logfmt", "time.format", "HH:mm:ss"},
 		"timeZone: unknown time zone":                      {"format", "logfmt", "timeZone", "Mars"},
 		"columns: format csv needs the names":              {"format", "csv"},
-		"columns: the names are separated by ';'":          {"format", "csv", "columns", "a;b"},
-		`columns: two columns are called "a"`:              {"format", "csv", "columns", "a,a"},
+		"columns: is missing: give the new names":          {"format", "csv", "header", "a,b"},
+		"columns: two columns have the same name":          {"format", "csv", "columns", "a,a"},
 		"delimiter: write one character":                   {"format", "csv", "columns", "a", "delimiter", "||"},
 	} {
 		_, err := interceptor.Chain(settingsOf("parse", settings...), interceptor.Env{})

@@ -2,12 +2,15 @@
 package deserializer
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
+	"github.com/sluicehq/sluice/actors/source/internal/csvtext"
 	"github.com/sluicehq/sluice/actors/source/internal/multiline"
 	"github.com/sluicehq/sluice/internal/java/charsets"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -42,6 +45,10 @@ type SpooledFile struct {
 	Compat bool
 	// Truncated is called with the place of a line or blob that was cut.
 	Truncated func(pos int64)
+	Log       *slog.Logger
+
+	name string
+	ctx  context.Context // of Open
 }
 
 // Deserializing is how a spooldir source reads its files.
@@ -55,6 +62,8 @@ type Deserializing struct {
 	output  *charsets.Charset
 	dropBOM bool
 	joiner  *multiline.Joiner // nil: an event is a line
+	csv     *csvtext.Config   // nil unless an interceptor parses the lines as CSV
+	marked  bool              // a byte order mark of UTF-16 or UTF-32 overrides charset
 	blobMax int64
 	literal bool // the whole schema in a header, not its hash
 	java    *java
@@ -97,8 +106,10 @@ func NewDeserializing(settings topologies.Settings) (*Deserializing, error) {
 			d.lineMax = settings.Int("bufferMaxLineLength")
 		}
 		d.dropBOM, d.joiner = own.Bool("dropBOM"), multiline.New(own)
-		if d.joiner != nil && !own.Has("maxLineLength") && !settings.Has("bufferMaxLineLength") {
-			d.KeepLongLines() // the pieces would be joined by a newline
+		d.csv = csvtext.OfSource(settings)
+		d.marked = d.csv != nil && !settings.Has("inputCharset")
+		if (d.joiner != nil || d.csv != nil) && !own.Has("maxLineLength") && !settings.Has("bufferMaxLineLength") {
+			d.KeepLongLines() // the pieces would be joined by a newline, or pass for rows
 		}
 		if d.lineMax = min(d.lineMax, batching.LineMax); d.lineMax < 1 {
 			own.Fail("maxLineLength", "must be at least 1")

@@ -6,6 +6,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
+	"github.com/sluicehq/sluice/actors/source/internal/csvtext"
+	"github.com/sluicehq/sluice/actors/source/internal/fileio"
 	"github.com/sluicehq/sluice/internal/java/charsets"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -21,6 +23,7 @@ type lines struct {
 	average int // bytes a line
 	text    []byte
 	encoded []byte
+	table   *csvtext.File // nil unless the lines are CSV
 }
 
 // MalformedError says where input is not of its character set.
@@ -38,11 +41,19 @@ func newLineDeserializer(d *Deserializing, f SpooledFile) (Deserializer, error) 
 	if _, err := f.R.ReadAt(head, 0); err != nil && err != io.EOF {
 		return nil, err
 	}
-	charset, mark := d.charset.Sniff(head)
+	charset := d.charset
+	if d.marked {
+		charset = fileio.MarkedCharset(head, charset)
+	}
+	charset, mark := charset.Sniff(head)
 	if d.dropBOM && mark == 0 {
 		mark = charset.BOM(head)
 	}
-	return &lines{SpooledFile: f, Deserializing: d, charset: charset, begin: int64(mark), pos: int64(mark), average: 200}, nil
+	l := &lines{SpooledFile: f, Deserializing: d, charset: charset, begin: int64(mark), pos: int64(mark), average: 200}
+	if d.csv != nil {
+		l.table = d.csv.NewFile(f.Log.With("file", f.name), nil)
+	}
+	return l, nil
 }
 
 func (l *lines) Seek(pos uint64) error {
@@ -57,6 +68,12 @@ func (l *lines) AtEnd() bool                  { return l.pos >= l.Size }
 func (l *lines) Next(batchSize int, limit uint64) (*record.Slab, error) {
 	end := min(l.Size, int64(min(limit, uint64(l.Size))))
 	want := min(batching.BlockMax, int64(l.average)*int64(batchSize)+4096)
+	if l.table != nil && l.pos < end {
+		text := csvtext.Text{ReaderAt: l.R, Charset: l.charset, Begin: l.begin, Size: l.Size, Ends: true}
+		if _, err := l.table.Seek(l.ctx, text, l.pos); err != nil {
+			return nil, fmt.Errorf("find the CSV header line: %w", ShortRead(err))
+		}
+	}
 	for l.pos < end {
 		batch, more, err := l.read(batchSize, min(want, end-l.pos), end)
 		if !more {
@@ -90,6 +107,9 @@ func (l *lines) read(batchSize int, want, end int64) (_ *record.Slab, more bool,
 		batch.Advance(used - n)
 	}
 	l.pos += int64(used)
+	if l.table != nil {
+		l.table.Mark(batch, l.pos)
+	}
 	l.average = (l.average + used/batch.Len()) / 2
 	return batch, false, nil
 }
@@ -99,7 +119,7 @@ func (l *lines) read(batchSize int, want, end int64) (_ *record.Slab, more bool,
 func (l *lines) cut(batch *record.Slab, n, batchSize int, last bool) (used int, err error) {
 	for batch.Len() < batchSize && used < n {
 		raw := batch.Buffer()[used:n]
-		length, next, ok := l.line(raw, last)
+		length, next, ok := l.line(raw, l.pos+int64(used), last)
 		if !ok {
 			return used, nil
 		}
@@ -118,11 +138,11 @@ func (l *lines) cut(batch *record.Slab, n, batchSize int, last bool) (used int, 
 	return used, nil
 }
 
-// line finds the first line in raw: its length, and where the next begins. ok
+// line finds the line at offset, with which raw begins: its length, and where the next begins. ok
 // is false when raw ends before the line does.
-func (l *lines) line(raw []byte, last bool) (length, next int, ok bool) {
+func (l *lines) line(raw []byte, offset int64, last bool) (length, next int, ok bool) {
 	unit := l.charset.Unit()
-	end := l.charset.IndexNewline(raw)
+	end := l.indexEnd(raw, offset, last)
 	whole := end >= 0
 	if !whole {
 		end = len(raw)
@@ -145,6 +165,14 @@ func (l *lines) line(raw []byte, last bool) (length, next int, ok bool) {
 		return end, end, true
 	}
 	return 0, 0, false
+}
+
+// indexEnd finds the newline that ends that line. In CSV, a quoted one ends none.
+func (l *lines) indexEnd(raw []byte, offset int64, last bool) int {
+	if l.table == nil {
+		return l.charset.IndexNewline(raw)
+	}
+	return l.table.IndexEnd(raw, offset, last)
 }
 
 // first is the length of the first lineMax characters of raw, as Java counts

@@ -16,7 +16,7 @@ func (l *lines) cutJoined(batch *record.Slab, n, batchSize int, last bool) (used
 	}
 	for batch.Len() < batchSize && at < n {
 		raw := batch.Buffer()[at:n]
-		length, next, ok := l.line(raw, last)
+		length, next, ok := l.line(raw, l.pos+int64(at), last)
 		if !ok {
 			return used, nil
 		}

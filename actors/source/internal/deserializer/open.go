@@ -31,6 +31,7 @@ func (f *File) Close() { f.plain.Close() }
 // Open recognizes the format of a file by its first bytes and its name. It decompresses the
 // file, or refuses it if its events would be raw bytes. ctx bounds all reads.
 func (d *Deserializing) Open(ctx context.Context, name string, f SpooledFile) (_ *File, err error) {
+	f.name, f.ctx = name, ctx
 	file := new(File)
 	defer func() {
 		if err != nil {

@@ -68,7 +68,7 @@ func New(settings topologies.Settings, env api.Env) (api.Source, error) {
 		logStdErr:    settings.Bool("logStdErr"),
 		batchSize:    max(1, settings.Int("batchSize")),
 		batchTimeout: settings.Duration("batchTimeout"),
-		joiner:       multiline.New(settings),
+		joiner:       multiline.ForStream(settings),
 		joinTimeout:  multiline.Timeout(settings),
 		compat:       env.Compat,
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
+	"github.com/sluicehq/sluice/actors/source/internal/csvtext"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -19,12 +20,13 @@ import (
 // its newline, call EndsBefore and then Add; when either is true, Take the event. A
 // Joiner belongs to one goroutine.
 type Joiner struct {
-	presets  presets // if there are none, the pattern decides
-	pattern  interceptor.Matcher
-	matched  bool // lines that match are joined, or else those that do not
-	previous bool // to the line before them, or else to the one after
-	maxLines int
-	maxBytes int
+	presets   presets // if there are none, the pattern decides
+	pattern   interceptor.Matcher
+	matched   bool   // lines that match are joined, or else those that do not
+	previous  bool   // to the line before them, or else to the one after
+	delimiter string // if it is set, the lines of a quoted CSV value are joined
+	maxLines  int
+	maxBytes  int
 
 	body  []byte
 	lines int
@@ -63,6 +65,20 @@ func New(settings topologies.Settings) *Joiner {
 	return j
 }
 
+// ForStream is New for a source without files. Unless those properties are switched on, it joins
+// the lines of quoted values for an interceptor that parses CSV.
+func ForStream(settings topologies.Settings) *Joiner {
+	j, csv := New(settings), csvtext.OfSource(settings)
+	if j != nil || csv == nil {
+		return j
+	}
+	return &Joiner{
+		delimiter: csv.Delimiter,
+		maxLines:  settings.Int("multilineMaxLines"),
+		maxBytes:  min(settings.Int("multilineMaxBytes"), batching.LineMax),
+	}
+}
+
 // Timeout is how long an event waits for its next line; 0 is no limit.
 func Timeout(settings topologies.Settings) time.Duration {
 	return time.Duration(settings.Int("multilineEventTimeoutSeconds")) * time.Second
@@ -75,6 +91,8 @@ func (j *Joiner) EndsBefore(line []byte) bool {
 		return false
 	case len(j.body)+1+len(line) > j.maxBytes:
 		return true
+	case j.delimiter != "":
+		return csvtext.ScanLine(line, j.delimiter, true) == csvtext.Broken
 	case j.presets != 0:
 		_, continues := j.presets.step(j.trace, j.body, line)
 		return !continues
@@ -95,6 +113,8 @@ func (j *Joiner) Add(line []byte) bool {
 	switch {
 	case j.lines >= j.maxLines, len(j.body) >= j.maxBytes:
 		return true
+	case j.delimiter != "":
+		return csvtext.ScanLine(line, j.delimiter, j.lines > 1) != csvtext.Open
 	case j.presets != 0:
 		return j.lines == 1 && isJSONObject(line) // another line would make it invalid
 	}

@@ -212,7 +212,7 @@ func (s *source) read(ctx context.Context, out api.Out, file Entry, p *progress)
 		s.counters.Truncated.Add(1)
 		split()
 	}
-	d, err := s.deserializing.Open(ctx, file.Path, deserializer.SpooledFile{R: c, Size: file.Size, Truncated: truncated})
+	d, err := s.deserializing.Open(ctx, file.Path, deserializer.SpooledFile{R: c, Size: file.Size, Log: s.log, Truncated: truncated})
 	if err != nil {
 		return err
 	}

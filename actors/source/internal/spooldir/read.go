@@ -131,7 +131,7 @@ func (s *spooldir) readRecords(ctx context.Context, out api.Out, f *spoolFile, s
 	if f.sum, err = contentSum(file, f.size); err != nil {
 		return err
 	}
-	d, err := s.read.Open(ctx, f.rel, deserializer.SpooledFile{R: file, Path: filepath.Join(s.dir, f.rel), Size: f.size, Compat: s.compat, Truncated: func(pos int64) {
+	d, err := s.read.Open(ctx, f.rel, deserializer.SpooledFile{R: file, Path: filepath.Join(s.dir, f.rel), Size: f.size, Compat: s.compat, Log: s.log, Truncated: func(pos int64) {
 		s.counters.Truncated.Add(1)
 		s.once("long "+f.stream, s.read.SplitWarning(), "file", f.rel, "at", pos)
 	}})

@@ -303,10 +303,11 @@ func (t *taildir) takeOver(ctx context.Context, f *tailFile, s *storedStream) er
 	pos, bounds := batching.Resume(s.at)
 	f.pos, f.bounds = min(int64(pos), f.size), bounds
 	f.scanned, f.holeEnd, f.fresh = f.pos, f.pos, false
+	f.csv = csvState{header: s.csvHeader}
 	for ahead := int64(s.at[len(s.at)-1].Pos); f.pos < ahead; {
 		_ = t.text.skipHole(f) // reading meets the same error
 		from := f.pos
-		batch, _, err := t.text.next(f, t.batchSize, true, true)
+		batch, _, err := t.text.next(ctx, f, t.batchSize, true, true)
 		if err != nil {
 			f.pos, f.scanned = 0, 0
 			return err

@@ -1,21 +1,12 @@
 package taildir
 
 import (
-	"bytes"
-
+	"github.com/sluicehq/sluice/actors/source/internal/fileio"
 	"github.com/sluicehq/sluice/internal/java/charsets"
 )
 
 // markMax is the length of the longest byte order mark.
 const markMax = 4
-
-// byteOrderMarks names the character sets that a mark tells. UTF-32 is first, since one of its marks begins like UTF-16's.
-var byteOrderMarks = []struct{ mark, charset string }{
-	{"\xff\xfe\x00\x00", "UTF-32"},
-	{"\x00\x00\xfe\xff", "UTF-32"},
-	{"\xff\xfe", "UTF-16"},
-	{"\xfe\xff", "UTF-16"},
-}
 
 // encodingOf is the character set of f with its byte order, or nil while the file is too
 // short to tell, and how many bytes at f.pos are no text.
@@ -45,11 +36,8 @@ func (r *textReader) encodingOf(f *tailFile) (_ *charsets.Charset, skip int, _ e
 
 // charsetFor is the character set of a file that begins with head.
 func (r *textReader) charsetFor(head []byte) *charsets.Charset {
-	for _, m := range byteOrderMarks {
-		if r.marked && bytes.HasPrefix(head, []byte(m.mark)) {
-			charset, _ := charsets.Lookup(m.charset) // it is built in
-			return charset
-		}
+	if r.marked {
+		return fileio.MarkedCharset(head, r.charset)
 	}
 	return r.charset
 }

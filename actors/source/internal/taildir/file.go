@@ -61,6 +61,8 @@ type tailData struct {
 	Packed int64 `json:"packed,omitempty"`
 	// Matched says that a file group matched Path then. Older checkpoints lack it.
 	Matched bool `json:"matched,omitempty"`
+	// CSV is csvState.header.
+	CSV []byte `json:"csv,omitempty"`
 }
 
 // tailFile is one file that is followed.
@@ -101,6 +103,7 @@ type tailFile struct {
 	starts  []int // where the lines of the last batch begin, from its first
 
 	container containerlog.Origin // with format = container
+	csv       csvState
 
 	mtime    time.Time
 	looked   time.Time // when size and mtime were last seen
@@ -149,7 +152,7 @@ func parseStream(name string) (id fileio.FileID, generation int, ok bool) {
 // remember renews the data of checkpoints after the path, the fingerprint or
 // listed has changed.
 func (f *tailFile) remember() {
-	f.data, _ = json.Marshal(tailData{Path: f.path, Len: f.print.n, Sum: strconv.FormatUint(f.print.sum, 16), Born: f.born, Matched: f.listed})
+	f.data, _ = json.Marshal(tailData{Path: f.path, Len: f.print.n, Sum: strconv.FormatUint(f.print.sum, 16), Born: f.born, Matched: f.listed, CSV: f.csv.header})
 }
 
 // checkpointData is data with the tail added. It is made for every batch, so it
@@ -214,6 +217,7 @@ func (f *tailFile) open() error {
 	if born := birth(file); born != f.born {
 		if f.born != 0 { // the inode is another file's now
 			f.distrust()
+			f.csv.header = nil
 		}
 		f.born = born
 	}

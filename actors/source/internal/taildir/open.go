@@ -114,6 +114,7 @@ func (t *taildir) begin(f *tailFile) {
 	t.book.forget(f.emptyName())
 	f.reset = false
 	f.head = nil
+	f.csv = csvState{header: f.csv.header}
 	f.copiedSize = 0
 	f.restarted = true
 	f.suspect, f.firstPath = suspicion{}, f.path

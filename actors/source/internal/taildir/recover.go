@@ -319,6 +319,7 @@ func (t *taildir) readRest(ctx context.Context, c *tailFile, s *storedStream) er
 		f: c.f, gzip: c.gzip, size: c.size, group: c.group, average: c.average,
 		stream: s.name, path: s.path, print: s.print, born: s.born, listed: s.matched, mtime: time.Unix(0, s.mtime),
 		pos: int64(pos), scanned: int64(pos), holeEnd: int64(pos), bounds: bounds, window: fileio.NewReadWindow(tail),
+		csv: csvState{header: s.csvHeader},
 	}
 	f.remember()
 	if err := t.dropKept(ctx, f); err != nil {
@@ -332,7 +333,7 @@ func (t *taildir) readRest(ctx context.Context, c *tailFile, s *storedStream) er
 	for err == nil {
 		_ = t.text.skipHole(f) // reading meets the same error
 		from := f.pos
-		batch, cut, readErr := t.text.next(f, t.batchSize, flush, flush)
+		batch, cut, readErr := t.text.next(ctx, f, t.batchSize, flush, flush)
 		if err = readErr; batch == nil {
 			break
 		}

@@ -39,6 +39,7 @@ type storedStream struct {
 	ended         bool      // in this run its file was truncated or deleted
 	mtime, packed int64     // see tailData
 	matched       bool      // likewise
+	csvHeader     []byte    // likewise
 }
 
 func newStoredStream(name string, at []api.Checkpoint) *storedStream {
@@ -52,6 +53,7 @@ func newStoredStream(name string, at []api.Checkpoint) *storedStream {
 		if i == 0 {
 			s.path, s.print, s.born, s.matched = d.Path, print, d.Born, d.Matched
 			s.read = cmp.Or(d.Read, d.Tail)
+			s.csvHeader = d.CSV
 		}
 		s.mtime, s.packed = max(s.mtime, d.MTime), d.Packed
 		if d.Tail.Len > 0 {
@@ -176,6 +178,7 @@ func (t *taildir) identify(ctx context.Context, f *tailFile) error {
 	if isCopy, err := t.identifyCopy(ctx, f); isCopy || err != nil {
 		return err
 	}
+	t.inheritHeader(f)
 	s, pos, err := t.startOf(f)
 	if err != nil {
 		return err

@@ -154,6 +154,7 @@ func readTaildir(settings topologies.Settings, env api.Env) (*taildir, error) {
 		flushLines:     make(chan struct{}, 1),
 		pollNow:        make(chan struct{}, 1),
 	}
+	t.text.quoteWait = t.idle
 	if settings.Bool("fileHeader") {
 		t.fileHeaderKey = settings.String("fileHeaderKey")
 	}
@@ -377,7 +378,10 @@ func (t *taildir) turn(ctx context.Context, f *tailFile, flush bool) (read int, 
 			return read, nil
 		}
 		from := f.pos
-		batch, cut, err := t.text.next(f, t.batchSize, flush, timedOut)
+		batch, cut, err := t.text.next(ctx, f, t.batchSize, flush, timedOut)
+		if err != nil && ctx.Err() != nil {
+			return read, ctx.Err()
+		}
 		if err != nil {
 			t.failed(f, "read", err)
 			return read, nil
@@ -429,6 +433,7 @@ func (t *taildir) sendRead(ctx context.Context, batch *record.Slab, f *tailFile)
 
 // dress gives the records their headers.
 func (t *taildir) dress(batch *record.Slab, f *tailFile, from int64) {
+	batch.SetOrigin(f.path)
 	if t.byteOffset {
 		for i := range batch.Len() {
 			t.digits = strconv.AppendInt(t.digits[:0], from+int64(f.starts[i]), 10)

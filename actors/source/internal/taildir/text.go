@@ -2,12 +2,16 @@ package taildir
 
 import (
 	"bytes"
+	"context"
 	"fmt"
+	"log/slog"
 	"strings"
+	"time"
 
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
 	"github.com/sluicehq/sluice/actors/source/internal/containerlog"
+	"github.com/sluicehq/sluice/actors/source/internal/csvtext"
 	"github.com/sluicehq/sluice/actors/source/internal/multiline"
 	"github.com/sluicehq/sluice/internal/java/charsets"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -23,6 +27,9 @@ type textReader struct {
 	dropBOM   bool
 	joiner    *multiline.Joiner    // nil: an event is a line, or container joins them
 	container *containerlog.Joiner // nil unless format = container
+	csv       *csvtext.Config      // nil unless an interceptor parses the lines as CSV
+	quoteWait time.Duration        // how long lines wait behind an open quote
+	log       *slog.Logger
 	waiting   waitingEvents
 	counters  *api.Counters
 	decoded   []byte
@@ -33,7 +40,7 @@ type textReader struct {
 }
 
 func newTextReader(settings topologies.Settings, env api.Env) *textReader {
-	r := &textReader{dropBOM: settings.Bool("dropBOM"), counters: env.Counters}
+	r := &textReader{dropBOM: settings.Bool("dropBOM"), counters: env.Counters, log: env.Log}
 	r.marked = !settings.Has("inputCharset") && !env.Compat
 	r.waiting = waitingEvents{timeout: multiline.Timeout(settings), events: map[*tailFile]waitingEvent{}}
 	var err error
@@ -44,6 +51,7 @@ func newTextReader(settings topologies.Settings, env api.Env) *textReader {
 	r.joiner = multiline.New(settings)
 	switch format := strings.ToLower(settings.String("format")); {
 	case format == "text":
+		r.csv = csvtext.OfSource(settings)
 	case format != "container":
 		settings.Fail("format", fmt.Sprintf("%q is neither text nor container", format))
 	case !r.charset.UTF8():
@@ -63,7 +71,7 @@ func (r *textReader) joins() bool { return r.joiner != nil || r.container != nil
 
 // next is tailFile.next with the reader's options. With flushEvent, the last whole line
 // of the file ends an event.
-func (r *textReader) next(f *tailFile, batchSize int, flush, flushEvent bool) (batch *record.Slab, cut bool, err error) {
+func (r *textReader) next(ctx context.Context, f *tailFile, batchSize int, flush, flushEvent bool) (batch *record.Slab, cut bool, err error) {
 	joins := r.joins()
 	r.predecessor, r.continued = nil, false
 	if joins {
@@ -73,14 +81,20 @@ func (r *textReader) next(f *tailFile, batchSize int, flush, flushEvent bool) (b
 	if charset == nil {
 		return nil, false, err
 	}
-	if charset.UTF8() && skip == 0 && !joins && f.gzip == nil {
+	if charset.UTF8() && skip == 0 && !joins && f.gzip == nil && r.csv == nil {
 		return f.next(batchSize, flush)
 	}
 	end := int64(f.bounds.Limit(uint64(f.pos), uint64(f.size)))
 	if end <= f.pos {
 		return nil, false, nil
 	}
-	flush = flush || end < f.size || f.gzip != nil
+	flush = flush || f.gzip != nil
+	if r.csv != nil {
+		if ready, err := r.seekCSV(ctx, f, charset, f.pos+int64(skip), flush); !ready {
+			return nil, false, err
+		}
+	}
+	flush = flush || end < f.size
 	if !flush && !flushEvent && r.lineGoesOn(f, charset, end) {
 		return nil, false, nil
 	}
@@ -107,9 +121,15 @@ func (r *textReader) next(f *tailFile, batchSize int, flush, flushEvent bool) (b
 		}
 		record.PutBuffer(raw)
 		if b.used > 0 {
+			if r.csv != nil {
+				f.markCSV(b.batch)
+			}
 			return b.batch, cut, nil
 		}
-		if b.batch.Release(); last {
+		b.batch.Release()
+		// A file that keeps growing is never idle, so nothing else would end the wait behind a stray quote.
+		again := last && r.csv != nil && !f.endsInLine() && f.csv.file.Abandon(f.pos+int64(b.at), r.quoteWait)
+		if last && !again {
 			return nil, false, nil
 		}
 	}
@@ -197,7 +217,7 @@ func (b *textBlock) cutEvents(batchSize int, endsLine, endsEvent bool) {
 func (b *textBlock) line(endsLine bool) (line []byte, next int, cut bool) {
 	limit := batching.LineLimit(b.file.split && b.at == 0)
 	raw := b.raw[b.at:min(len(b.raw), b.at+limit)]
-	switch n := b.charset.IndexNewline(raw); {
+	switch n := b.indexEnd(raw, endsLine); {
 	case n >= 0:
 		return raw[:n], b.at + n + b.charset.Unit(), false
 	case len(raw) == limit:
@@ -207,6 +227,14 @@ func (b *textBlock) line(endsLine bool) (line []byte, next int, cut bool) {
 		return raw, len(b.raw), false
 	}
 	return nil, b.at, false
+}
+
+// indexEnd finds the newline that ends the line at b.at. In CSV, a quoted one ends none.
+func (b *textBlock) indexEnd(raw []byte, endsLine bool) int {
+	if b.csv == nil {
+		return b.charset.IndexNewline(raw)
+	}
+	return b.file.csv.file.IndexEnd(raw, b.file.pos+int64(b.at), endsLine)
 }
 
 // decode converts line to UTF-8. A file in UTF-8 keeps its bytes, valid or not.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -30,7 +31,6 @@ and the lines that do not match. With -o json it prints each event's body instea
 
 The flags describe one parse interceptor. With -f, the sample goes through all interceptors of
 a source, and is decoded and joined as that source would. Nothing is started or stored.
-Without the property columns, --format csv takes the first line as the header.
 
 It exits with 1 if a line does not match or is rejected, or if no event is left.`,
 		Example: `  sluice parse --format nginx access.log
@@ -80,8 +80,18 @@ func readSample(cmd *cobra.Command, args []string) ([]byte, error) {
 	return text, nil
 }
 
+// notes prints what a source would log about the sample.
+func notes(w io.Writer) *slog.Logger {
+	return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+		if a.Key == slog.TimeKey {
+			return slog.Attr{}
+		}
+		return a
+	}}))
+}
+
 func run(cmd *cobra.Command, o *options, text []byte, printBodies bool) error {
-	settings, err := o.source(cmd, text)
+	settings, err := o.source(cmd)
 	if err != nil {
 		return err
 	}
@@ -93,7 +103,7 @@ func run(cmd *cobra.Command, o *options, text []byte, printBodies bool) error {
 	if printBodies {
 		t.bodies = out
 	}
-	if err := source.SplitSample(settings, text, t.add); err != nil {
+	if err := source.SplitSample(settings, text, notes(cmd.ErrOrStderr()), t.add); err != nil {
 		return fmt.Errorf("read the sample: %w", err)
 	}
 	if err := errors.Join(t.err, out.Flush()); err != nil {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/explain"
 	"github.com/sluicehq/sluice/topologies"
@@ -88,24 +87,12 @@ func (o *options) refuse(err error) error {
 	return &cli.UsageError{Err: err}
 }
 
-func (o *options) source(cmd *cobra.Command, text []byte) (topologies.Settings, error) {
+func (o *options) source(cmd *cobra.Command) (topologies.Settings, error) {
 	if len(o.files) > 0 {
 		return o.configured(cmd)
 	}
 	o.properties["interceptors"], o.properties[prefix+"type"] = "parse", "parse"
-	settings := func() topologies.Settings { return topologies.SettingsOf(kinds.Source, "taildir", o.properties) }
-	if strings.EqualFold(o.properties[prefix+"format"], "csv") && o.properties[prefix+"columns"] == "" {
-		err := source.SplitSample(settings(), text, func(line int, body []byte) {
-			if line == 1 {
-				o.properties[prefix+"columns"] = string(body)
-			}
-		})
-		if err != nil {
-			return topologies.Settings{}, fmt.Errorf("read the sample: %w", err)
-		}
-		cli.Say(cmd.ErrOrStderr(), "note: line 1 is taken as the header; a configuration needs it as the property columns")
-	}
-	return settings(), nil
+	return topologies.SettingsOf(kinds.Source, "taildir", o.properties), nil
 }
 
 func (o *options) configured(cmd *cobra.Command) (none topologies.Settings, _ error) {

@@ -51,10 +51,8 @@ func newTrial(settings topologies.Settings) (t *trial, err error) {
 func (t *trial) Add(_ *record.Slab, _ int, _, reason string) { t.rejection = reason }
 
 // add tries one event. Each has a batch of its own, as a batch does not tell which it has lost.
-func (t *trial) add(line int, body []byte) {
-	batch := record.NewSlab(0)
-	defer batch.Release()
-	batch.Append(body)
+func (t *trial) add(line int, batch *record.Slab) {
+	body := string(batch.Body(0))
 	t.events++
 	t.rejection = ""
 	t.unmatched.Store(0)
@@ -70,7 +68,7 @@ func (t *trial) add(line int, body []byte) {
 	switch {
 	case t.rejection != "":
 		if t.failed++; t.failed <= failuresShown {
-			t.failures = append(t.failures, []string{strconv.Itoa(line), t.rejection, terminal.Clip(string(body), clipWidth)})
+			t.failures = append(t.failures, []string{strconv.Itoa(line), t.rejection, terminal.Clip(body, clipWidth)})
 		}
 	case batch.Len() == 0:
 		t.dropped++

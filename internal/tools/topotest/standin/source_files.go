@@ -46,11 +46,22 @@ func taildirSource(c *component) {
 	}
 	c.values["positionFile"] = filepath.Join(c.dir("state"), "position.json")
 	c.values["copyTruncate"] = "false" // a file with the lines of another would wait as its copy
+	c.shortenCSVWait()
 	if c.Settings.Bool("skipToEnd") {
 		c.changed("skipToEnd", "false, so that the test's first events are read")
 	}
 	c.restorePath(f.root, "")
 	c.feed(f, 0, true, true)
+}
+
+// shortenCSVWait is for the lines behind an open quote, and for a first line that may be a header.
+// Those wait until their file is idle, which is longer than a test does.
+func (c *component) shortenCSVWait() {
+	for _, name := range c.Settings.List("interceptors") {
+		if format, _ := c.Settings.Value("interceptors." + name + ".format"); strings.EqualFold(format.Text, "csv") {
+			c.values["idleTimeout"] = "1000"
+		}
+	}
 }
 
 // restorePath takes the scratch directory out of the header that names an event's file.
@@ -67,6 +78,7 @@ func swapForTaildir(c *component) {
 	c.values["type"], c.values["batchSize"] = "taildir", c.swappedBatchSize()
 	c.values["filegroups"], c.values["filegroups.all"] = "all", f.root+"/.*"
 	c.values["positionFile"] = filepath.Join(c.dir("state"), "position.json")
+	c.shortenCSVWait()
 	c.changed("type", "a taildir source")
 	c.feed(f, 0, true, true)
 }

@@ -1,245 +1,179 @@
 package lineparse
 
 import (
-	"bufio"
 	"bytes"
-	"encoding/csv"
 	"errors"
 	"fmt"
-	"io"
-	"slices"
-	"strings"
-	"unicode"
-	"unicode/utf8"
-	"unsafe"
 
+	"github.com/sluicehq/sluice/actors/source/internal/csvtext"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-var (
-	errOtherOrder     = errors.New("this header line has the columns in another order than the property columns")
-	errSeveralRecords = errors.New("the body has more than one record")
+// bindingsMax bounds the header lines whose layouts are kept.
+const bindingsMax = 64
 
-	errOtherLayout = errors.New("a file's header line has the columns in another order than the property columns, so its values would land in the wrong fields; " +
-		"leave that file out of this source, and give it one of its own")
-)
+var errNoHeader = errors.New("the file does not begin with a line of names; set columns, or hasHeader = true if its first line is the header")
 
-// table reads a record of RFC 4180.
-//
-// The columns come from the settings and never from a header line: an interceptor sees the lines
-// of many files mixed, and after a restart not their first ones.
+// table reads a record of RFC 4180 by the header line that its source has found, or else by the property columns.
 type table struct {
-	layout *layout
-	// headers are the lines to drop: the names of the columns, and the property header.
-	headers [][]string
-	line    bytes.Reader
-	buffer  *bufio.Reader
-	records *csv.Reader
+	config   *config
+	csv      *csvtext.Config
+	decimals decimalMark
+	splitter csvtext.Splitter
+	// tracker follows the events that are of no known file.
+	tracker  *csvtext.Tracker
+	bindings map[string]*binding // by delimiter and header line
+
+	// Of the current event:
+	binding *binding
+	ofFile  bool
+	refusal error
+}
+
+// binding is the layout of the rows under one header line.
+type binding struct {
+	delimiter, header string
+	names             *csvtext.Names
+	layout            *layout
+	numbers           []localNumbers // by column
+	err               error          // no row can be read
 }
 
 func newCSV(c *config) format {
-	t := &table{}
-	t.buffer = bufio.NewReader(&t.line)
-	t.records = csv.NewReader(t.buffer)
-	t.records.FieldsPerRecord, t.records.ReuseRecord = -1, true
-	delimiter := c.String("delimiter")
-	if named, ok := map[string]string{"tab": "\t", `\t`: "\t", "space": " "}[strings.ToLower(delimiter)]; ok {
-		delimiter = named
+	t := &table{config: c, csv: csvtext.NewConfig(c.Settings), decimals: readDecimalMark(c), bindings: map[string]*binding{}}
+	t.tracker = t.csv.NewTracker()
+	if t.csv.Columns == nil {
+		if !c.env.FromFiles {
+			c.Fail("columns", "format csv needs the names of the columns, as only taildir and spooldir can tell a line's header; paste the header line")
+		}
+		return t
 	}
-	t.records.Comma, _ = utf8.DecodeRuneInString(delimiter)
-	if utf8.RuneCountInString(delimiter) != 1 || strings.ContainsAny(delimiter, "\"\r\n\x00\ufffd") {
-		c.Fail("delimiter", "write one character other than a quote, or tab, or space")
-		return nil
+	b := t.newBinding([]byte(t.csv.Delimiter), nil)
+	if b.err != nil {
+		return c.refusePattern("columns", b.err)
 	}
+	c.checkTime(b.layout)
+	if !c.env.FromFiles { // a file's header may have further names
+		c.checkNames(b.layout)
+	}
+	return t
+}
 
-	names, err := t.names(c.String("columns"))
+func (t *table) newBinding(delimiter, header []byte) *binding {
+	b := &binding{delimiter: string(delimiter), header: string(header)}
+	if b.names, b.err = t.csv.NamesOf(header, b.delimiter); b.err != nil {
+		return b
+	}
 	var fields []*field
-	for i, name := range names {
-		if name == "" {
-			name = fmt.Sprint("column_", i+1)
-		}
-		if err == nil && i < fieldsMax && slices.ContainsFunc(fields, func(f *field) bool { return f.name == name }) {
-			err = fmt.Errorf("two columns are called %q; rename one, and give the file's own line as header", name)
-		}
+	for _, name := range b.names.Fields {
 		f := &field{name: name, typ: typeAuto}
 		if name == "message" || name == "msg" {
 			f.typ, f.verbatim = typeString, true
 		}
 		fields = append(fields, f)
 	}
-	if err == nil {
-		t.layout, err = newLayout(fields)
+	other := csvtext.OtherDelimiter(header, b.delimiter)
+	switch {
+	case len(fields) == 0:
+		b.err = errNoHeader
+	case len(fields) == 1 && other != "" && !bytes.Contains(header, []byte(`"`)):
+		b.err = fmt.Errorf("the header line is separated by %q, not %q; set that as delimiter", other, b.delimiter)
+	default:
+		b.layout, b.err = newLayout(fields)
 	}
-	if err != nil {
-		return c.refusePattern("columns", err)
+	if b.err == nil {
+		t.config.assign(b.layout)
+		b.numbers = make([]localNumbers, len(fields))
 	}
-	t.headers = [][]string{names}
-	if c.Has("header") {
-		header, err := t.names(c.String("header"))
-		if err != nil {
-			return c.refusePattern("header", err)
+	return b
+}
+
+// bind finds the binding of record i.
+func (t *table) bind(batch *record.Slab, i int) {
+	delimiter, ofFile := batch.Header(i, csvtext.DelimiterKey)
+	var header []byte
+	if t.ofFile = ofFile; ofFile {
+		header, _ = batch.Header(i, csvtext.HeaderKey)
+		t.refusal = csvtext.TakeRefusal(batch, i)
+	} else {
+		header, t.refusal = t.tracker.StepEvent(batch, i)
+	}
+	delimiter = t.csv.DelimiterOf(delimiter, header)
+	if b := t.binding; b != nil && b.delimiter == string(delimiter) && b.header == string(header) {
+		return
+	}
+	key := string(delimiter) + string(header)
+	if t.bindings[key] == nil {
+		if len(t.bindings) == bindingsMax {
+			clear(t.bindings)
 		}
-		t.headers = append(t.headers, header)
+		t.bindings[key] = t.newBinding(delimiter, header)
 	}
-	c.apply(t.layout)
-	return t
+	t.binding = t.bindings[key]
 }
 
-// names reads a header line, or a list separated by commas or spaces.
-func (t *table) names(text string) ([]string, error) {
-	line := trimLine([]byte(text))
-	if len(bytes.TrimSpace(line)) == 0 {
-		return nil, errors.New("format csv needs the names of the columns; paste the file's header line")
-	}
-	defer func(delimiter rune) { t.records.Comma = delimiter }(t.records.Comma)
-	if !bytes.ContainsRune(line, t.records.Comma) {
-		if i := bytes.IndexAny(line, ";|\t"); i >= 0 {
-			return nil, fmt.Errorf("the names are separated by %q; set that as delimiter", line[i])
-		}
-		t.records.Comma = ','
-		if !bytes.Contains(line, []byte(",")) {
-			return strings.Fields(string(line)), nil
-		}
-	}
-	names, err := t.read(line)
-	if err != nil {
-		return nil, fmt.Errorf("%w; write the names as a line of the file", err)
-	}
-	names = slices.Clone(names)
-	for i := range names {
-		names[i] = strings.TrimSpace(names[i])
-	}
-	return names, nil
-}
-
-// read returns values that are valid until the next call.
-func (t *table) read(line []byte) ([]string, error) {
-	values, err := t.readRecord(line, false)
-	// Blanks are part of a value, except before a quote. Skipping them would also skip blank delimiters.
-	if errors.Is(err, csv.ErrBareQuote) && !unicode.IsSpace(t.records.Comma) {
-		values, err = t.readRecord(line, true)
-	}
-	if err == nil && t.buffer.Buffered()+t.line.Len() > 0 {
-		return nil, errSeveralRecords
-	}
-	if errors.Is(err, io.EOF) {
-		return nil, errEmpty
-	}
-	if bad, ok := errors.AsType[*csv.ParseError](err); ok {
-		return nil, fmt.Errorf("value %d: %w", len(values)+1, bad.Err)
-	}
-	return values, err
-}
-
-func (t *table) readRecord(line []byte, skipBlanks bool) ([]string, error) {
-	t.line.Reset(line)
-	t.buffer.Reset(&t.line)
-	t.records.TrimLeadingSpace = skipBlanks
-	return t.records.Read()
-}
-
-func (t *table) parse(w *writer, line []byte) error {
-	values, err := t.read(line)
-	if err != nil {
-		return err
-	}
-	fields := t.layout.fields
-	values = t.unpadded(values)
-	err = t.asHeader(values)
-	if err != nil {
-		return err
-	}
-	if len(values) != len(fields) {
-		return fmt.Errorf("expected %d values separated by %q, found %d", len(fields), t.records.Comma, len(values))
-	}
-	empty := true
-	for i, f := range fields {
-		f.text = nil
-		if values[i] != "" {
-			f.text, empty = unsafe.Slice(unsafe.StringData(values[i]), len(values[i])), false
-		}
-	}
-	if empty {
-		return errEmpty
-	}
-	t.layout.write(w)
-	return nil
-}
-
-// unpadded removes the empty values with which spreadsheets pad rows.
-func (t *table) unpadded(values []string) []string {
-	for len(values) > len(t.layout.fields) && values[len(values)-1] == "" {
-		values = values[:len(values)-1]
-	}
-	return values
-}
-
-// asHeader returns errHeaderLine or errOtherOrder for values that name the columns, and else nil.
-func (t *table) asHeader(values []string) (err error) {
-	for _, header := range t.headers {
-		if slices.EqualFunc(values, header, sameName) {
-			return errHeaderLine
-		}
-		if len(values) == len(header) && hasAll(values, header) {
-			err = errOtherOrder
-		}
-	}
-	return err
-}
-
-// checkOrder fails for a batch with a header line in another order. Only stopping there keeps the
-// lines after it from being misread: they do not tell their file, and a restart would forget the header.
-func (t *table) checkOrder(batch *record.Slab) error {
-	for i := range batch.Len() {
-		line := trimLine(batch.Body(i))
-		if !t.mayBeHeader(line) {
+// unbind removes the source's event headers from the rows. A marked line keeps them, as it may yet
+// become a dead letter.
+func unbind(batch *record.Slab, anyMarked bool) {
+	for _, key := range [...]string{csvtext.DelimiterKey, csvtext.HeaderKey} {
+		if !anyMarked {
+			batch.RemoveHeader(key)
 			continue
 		}
-		values, err := t.read(line)
-		if err == nil && errors.Is(t.asHeader(t.unpadded(values)), errOtherOrder) {
-			return errOtherLayout
-		}
-	}
-	return nil
-}
-
-// mayBeHeader compares first letters, which spares most lines a second reading.
-func (t *table) mayBeHeader(line []byte) bool {
-	const ignored = " \t_\""
-	first, _ := utf8.DecodeRune(bytes.TrimLeft(line, ignored))
-	first = unicode.ToLower(first)
-	for _, header := range t.headers {
-		for _, name := range header {
-			initial, size := utf8.DecodeRuneInString(strings.TrimLeft(name, ignored))
-			if size == 0 || unicode.ToLower(initial) == first {
-				return true
+		for i := range batch.Len() {
+			if _, marked := batch.Header(i, ErrorHeader); !marked {
+				batch.DropHeader(i, key)
 			}
 		}
 	}
-	return false
 }
 
-// sameName takes "First Name" for first_name.
-func sameName(value, name string) bool {
-	for {
-		value, name = strings.TrimLeft(value, " _"), strings.TrimLeft(name, " _")
-		if value == "" || name == "" {
-			return value == name
-		}
-		a, n := utf8.DecodeRuneInString(value)
-		b, m := utf8.DecodeRuneInString(name)
-		if unicode.ToLower(a) != unicode.ToLower(b) {
-			return false
-		}
-		value, name = value[n:], name[m:]
+func (t *table) parse(w *writer, line []byte) error {
+	b := t.binding
+	switch {
+	case t.refusal != nil:
+		return t.refusal
+	case csvtext.IsFiller(line, b.delimiter):
+		return errNoEvent
+	case b.err != nil:
+		return b.err
 	}
+	values, err := t.splitter.Split(line, b.delimiter)
+	if err == nil && b.names.IsHeader(values) {
+		return errNoEvent
+	}
+	fields := b.layout.fields
+	for len(values) > len(fields) && len(values[len(values)-1]) == 0 { // spreadsheets pad rows
+		values = values[:len(values)-1]
+	}
+	if err == nil && (len(values) < b.names.Needed || len(values) > len(fields)) {
+		err = fmt.Errorf("expected %d values separated by %q, found %d", len(fields), b.delimiter, len(values))
+	}
+	if err != nil || !t.ofFile && b.delimiter == "," && !csvtext.HasBareComma(line) {
+		if err = t.blameDelimiter(line, err); err != nil {
+			return err
+		}
+	}
+	for i, f := range fields {
+		f.text = nil
+		if i >= len(values) || len(values[i]) == 0 {
+			continue
+		}
+		if f.text, err = b.numbers[i].convert(f, values[i], t.decimals, b.delimiter); err != nil {
+			return err
+		}
+	}
+	b.layout.write(w)
+	return nil
 }
 
-func hasAll(values, names []string) bool {
-	for _, name := range names {
-		if !slices.ContainsFunc(values, func(value string) bool { return sameName(value, name) }) {
-			return false
-		}
+// blameDelimiter replaces err if line has the right number of another delimiter. Without an err,
+// its decimal commas have happened to give the right number of values.
+func (t *table) blameDelimiter(line []byte, err error) error {
+	b := t.binding
+	other := csvtext.OtherDelimiter(line, b.delimiter)
+	if other == "" || bytes.Count(line, []byte(other))+1 != len(b.layout.fields) || err == nil && t.config.Has("delimiter") {
+		return err
 	}
-	return true
+	return fmt.Errorf("the values seem to be separated by %q, not %q; set delimiter", other, b.delimiter)
 }

@@ -52,7 +52,7 @@ func (j *jsonLines) parse(w *writer, line []byte) error {
 	j.found = j.found[:0]
 	for _, m := range j.members {
 		m.span = j.scanner.Field(m.wanted)
-		if first := line[m.span.Start]; m.span.End > 0 && first != '{' && first != '[' && first != 'n' {
+		if first := line[m.span.Start]; m.span.End > 0 && first != 'n' && (first != '{' && first != '[' || m.hasType && m.typ != typeAuto) {
 			j.found = append(j.found, m)
 		}
 	}
@@ -60,6 +60,9 @@ func (j *jsonLines) parse(w *writer, line []byte) error {
 	j.found = slices.CompactFunc(j.found, func(a, b jsonMember) bool { return a.span == b.span })
 	done := j.scanner.Top().Start
 	for _, m := range j.found {
+		if m.span.Start < done { // inside an object that has a type itself
+			continue
+		}
 		w.buf, done = append(w.buf, line[done:m.span.Start]...), m.span.End
 		j.write(w, m, line[m.span.Start:m.span.End])
 	}

@@ -16,6 +16,8 @@ type field struct {
 	typ  valueType
 	// verbatim keeps "-", which otherwise stands for no value.
 	verbatim bool
+	// declared says that the settings state typ.
+	declared bool
 	// clock is set if the text is first tried as a time.
 	clock       *eventtime.Reader
 	isEventTime bool

@@ -2,8 +2,8 @@
 // of text.
 //
 // A format cuts a line into the texts of its fields, and a writer gives each text its type.
-// Nothing is lost on the way: a line that does not match is kept whole, and a value that does not
-// fit its type is kept as text.
+// Nothing is lost on the way: a line that does not match is kept whole, as is one with a value
+// that does not fit its declared type.
 package lineparse
 
 import (
@@ -39,8 +39,8 @@ var (
 	marked        = []byte("true")
 
 	errEmpty = errors.New("the line is empty")
-	// errHeaderLine is the result for a line that names the columns. It is no event.
-	errHeaderLine = errors.New("header line")
+	// errNoEvent is the result for a CSV line that is blank or names the columns.
+	errNoEvent = errors.New("no row")
 )
 
 // format reads the lines of one kind of log.
@@ -54,7 +54,7 @@ type Env struct {
 	DeadLetters reject.DeadLetters
 	// Unmatched counts the lines that do not match. It may be nil.
 	Unmatched *atomic.Int64
-	// FromFiles says that the source reads files, which wait while a batch fails.
+	// FromFiles says that the source tells the header line of each CSV record.
 	FromFiles bool
 	// Now completes times that have no year or no offset.
 	Now   func() time.Time
@@ -67,7 +67,7 @@ type Interceptor struct {
 	format    format
 	out       writer
 	preserve  bool
-	fromFiles bool
+	marked    bool // a line of the current batch is
 	onInvalid reject.Policy
 	unmatched *atomic.Int64
 }
@@ -77,25 +77,22 @@ func New(s topologies.Settings, env Env) (*Interceptor, error) {
 	in := &Interceptor{
 		format:    newFormat(s, env),
 		preserve:  s.Bool("preserveExisting"),
-		fromFiles: env.FromFiles,
 		onInvalid: reject.Read(s, "onInvalid", env.DeadLetters),
 		unmatched: env.Unmatched,
 	}
 	in.out.times.Now = env.Now
 	in.out.log = env.Log.With("interceptor", s.Name())
+	in.out.fractions = fractions{}
 	return in, s.Err()
 }
 
 // Intercept implements interceptor.Interceptor.
 func (in *Interceptor) Intercept(batch *record.Slab) error {
-	csv, isCSV := in.format.(*table)
-	if isCSV && in.fromFiles {
-		err := csv.checkOrder(batch)
-		if err != nil {
-			return err
-		}
-	}
+	in.marked = false
 	batch.Keep(func(i int) bool { return in.event(batch, i) })
+	if _, isCSV := in.format.(*table); isCSV {
+		unbind(batch, in.marked)
+	}
 	return nil
 }
 
@@ -107,12 +104,8 @@ func (in *Interceptor) event(batch *record.Slab, i int) bool {
 	w := &in.out
 	w.reset()
 	w.times.Begin(batch, i)
-	err := errEmpty
-	if line := trimLine(batch.Body(i)); len(line) > 0 {
-		err = in.format.parse(w, line)
-	}
-	if err != nil {
-		return !errors.Is(err, errHeaderLine) && in.mismatch(batch, i, err)
+	if err := in.parse(batch, i); err != nil {
+		return !errors.Is(err, errNoEvent) && in.mismatch(batch, i, err)
 	}
 	batch.SetBody(i, w.buf)
 	if !w.hasTime {
@@ -125,6 +118,20 @@ func (in *Interceptor) event(batch *record.Slab, i int) bool {
 	}
 	batch.SetHeader(i, timeHeader, strconv.AppendInt(w.buf[:0], w.millis, 10))
 	return true
+}
+
+// parse leaves the new body of record i in in.out.
+func (in *Interceptor) parse(batch *record.Slab, i int) error {
+	line := trimLine(batch.Body(i))
+	if csv, isCSV := in.format.(*table); isCSV {
+		csv.bind(batch, i)
+	} else if len(line) == 0 {
+		return errEmpty
+	}
+	if err := in.format.parse(&in.out, line); err != nil {
+		return err
+	}
+	return in.out.finish()
 }
 
 // trimLine removes what Windows programs put around a line.
@@ -151,6 +158,7 @@ func (in *Interceptor) mismatch(batch *record.Slab, i int, reason error) (keep b
 	w.buf = append(w.buf, '}')
 	batch.SetBody(i, w.buf)
 	batch.SetHeader(i, ErrorHeader, marked)
+	in.marked = true
 	return true
 }
 

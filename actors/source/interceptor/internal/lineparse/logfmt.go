@@ -82,6 +82,8 @@ func (l *logfmt) writeValue(w *writer, p *pair) {
 	p.written = true
 	f, known := l.known[string(p.key)]
 	switch {
+	case p.value == nil && known && f.declared:
+		w.value(f, marked)
 	case p.value == nil:
 		w.buf = append(w.buf, "true"...)
 	case len(p.value) == 0 && !p.quoted:
@@ -91,6 +93,7 @@ func (l *logfmt) writeValue(w *writer, p *pair) {
 	case p.quoted:
 		w.value(&l.text, p.value)
 	default:
+		l.auto.name = view(p.key)
 		w.value(&l.auto, p.value)
 	}
 }

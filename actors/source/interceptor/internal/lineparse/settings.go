@@ -26,11 +26,11 @@ var formats = map[string]struct {
 	"grok":         {newGrok, "pattern definitions."},
 	"logfmt":       {newLogfmt, ""},
 	"json":         {newJSONLines, ""},
-	"csv":          {newCSV, "columns delimiter header"},
+	"csv":          {newCSV, "columns delimiter header hasHeader decimalMark"},
 }
 
 // ownProperties are the prefixes of the properties that only some formats read.
-var ownProperties = []string{"pattern", "definitions.", "columns", "delimiter", "header"}
+var ownProperties = []string{"pattern", "definitions.", "columns", "delimiter", "header", "hasHeader", "decimalMark"}
 
 // timeNames are the fields that hold the event's time, unless time.field names another.
 var timeNames = []string{"time", "timestamp", "@timestamp", "ts"}
@@ -131,7 +131,7 @@ func (c *config) fieldName(property, path string) string {
 func (c *config) namedFields() map[string]*field {
 	known := map[string]*field{}
 	for name, setting := range c.types {
-		known[name] = &field{name: name, typ: setting.typ}
+		known[name] = &field{name: name, typ: setting.typ, declared: true}
 	}
 	names := timeNames
 	if c.timeField != "" {
@@ -151,23 +151,42 @@ func (c *config) namedFields() map[string]*field {
 
 // apply gives the fields of a format's layouts the types and the time that the settings state.
 func (c *config) apply(layouts ...*layout) {
+	for _, l := range layouts {
+		c.assign(l)
+		c.checkTime(l)
+	}
+	c.checkNames(layouts...)
+}
+
+// assign is apply without the checks.
+func (c *config) assign(l *layout) {
+	for _, f := range l.fields {
+		if setting, ok := c.types[f.name]; ok {
+			f.typ, f.verbatim = setting.typ, setting.typ == typeString
+			f.declared = true
+		}
+	}
+	eventTime := c.eventTimeOf(l)
+	for _, f := range l.fields {
+		f.isEventTime = f.name == eventTime
+		c.setClock(f)
+	}
+}
+
+func (c *config) checkTime(l *layout) {
+	if c.eventTimeOf(l) == "" && c.stated != nil && !slices.ContainsFunc(l.fields, isTime) {
+		c.Fail("time.format", "no field is known to hold a time; name one in time.field")
+	}
+}
+
+// checkNames fails for settings that name a field which none of layouts has.
+func (c *config) checkNames(layouts ...*layout) {
 	var names []string
 	for _, l := range layouts {
 		for _, f := range l.fields {
-			if setting, ok := c.types[f.name]; ok {
-				f.typ, f.verbatim = setting.typ, setting.typ == typeString
-			}
 			if !slices.Contains(names, f.name) {
 				names = append(names, f.name)
 			}
-		}
-		eventTime := c.eventTimeOf(l)
-		for _, f := range l.fields {
-			f.isEventTime = f.name == eventTime
-			c.setClock(f)
-		}
-		if eventTime == "" && c.stated != nil && !slices.ContainsFunc(l.fields, isTime) {
-			c.Fail("time.format", "no field is known to hold a time; name one in time.field")
 		}
 	}
 	unknown := func(property, name string) {

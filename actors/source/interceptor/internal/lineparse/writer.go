@@ -2,10 +2,12 @@ package lineparse
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -15,12 +17,12 @@ import (
 	"github.com/sluicehq/sluice/internal/encoding/eventtime"
 )
 
-// valueType is the JSON type that a field's text is written as, if it fits.
+// valueType is the JSON type that a field's text is written as.
 type valueType int
 
 const (
 	typeString valueType = iota
-	typeAuto             // a number or boolean if the text is written as JSON writes one
+	typeAuto             // a boolean, or a number if it can hardly be an identifier
 	typeInt
 	typeFloat
 	typeBool
@@ -48,12 +50,15 @@ func typeNamed(name string) (valueType, error) {
 
 // writer builds the body of one event.
 type writer struct {
-	buf     []byte
-	hasTime bool
-	millis  int64 // the event's time
-	times   eventtime.Context
-	log     *slog.Logger
-	warned  bool // of a zone's name
+	buf       []byte
+	extra     []byte // members for the end of the object, each after a comma
+	misfit    *field // the first whose value does not fit its type
+	fractions fractions
+	hasTime   bool
+	millis    int64 // the event's time
+	times     eventtime.Context
+	log       *slog.Logger
+	warned    bool // of a zone's name
 }
 
 // bufferKept is the largest buffer that outlives its line.
@@ -61,14 +66,35 @@ const bufferKept = 1 << 20
 
 func (w *writer) reset() {
 	w.buf, w.hasTime = w.buf[:0], false
-	if cap(w.buf) > bufferKept {
-		w.buf = nil
+	w.extra, w.misfit = w.extra[:0], nil
+	if cap(w.buf)+cap(w.extra) > bufferKept {
+		w.buf, w.extra = nil, nil
 	}
 }
 
 func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
-// value writes text as f's type, or as a string if it does not fit.
+// finish follows the object's closing brace. A misfit fails the line: as text it would turn the
+// field's column into one of texts, and left out it would read as null.
+func (w *writer) finish() error {
+	if f := w.misfit; f != nil {
+		return fmt.Errorf("%s is no %s; set types.%[1]s = string if it may be any text", f.name, typeNames[f.typ])
+	}
+	if len(w.extra) > 0 {
+		w.buf = append(append(w.buf[:len(w.buf)-1], w.extra...), '}')
+	}
+	return nil
+}
+
+var typeNames = map[valueType]string{typeInt: "int", typeFloat: "float", typeBool: "bool", typeTime: "time"}
+
+// isStrict reports whether all values of f must have its type. A time that only a name or a pattern
+// implies may be text.
+func (f *field) isStrict() bool {
+	return f.typ == typeInt || f.typ == typeFloat || f.typ == typeBool || f.typ == typeTime && f.declared
+}
+
+// value writes text as f's type.
 func (w *writer) value(f *field, text []byte) {
 	if f.clock != nil && w.time(f, text) {
 		return
@@ -76,7 +102,7 @@ func (w *writer) value(f *field, text []byte) {
 	fits := false
 	switch f.typ {
 	case typeAuto:
-		fits = w.auto(bytes.Trim(text, " "))
+		fits = w.auto(f, bytes.Trim(text, " "))
 	case typeInt:
 		fits = w.integer(bytes.TrimSpace(text))
 	case typeFloat:
@@ -85,40 +111,29 @@ func (w *writer) value(f *field, text []byte) {
 		fits = w.boolean(view(bytes.TrimSpace(text)))
 	case typeString, typeTime:
 	}
-	if !fits {
-		w.buf = appendString(w.buf, text)
-	}
-}
-
-func (w *writer) auto(text []byte) bool {
-	if isPlainNumber(text) || string(text) == "true" || string(text) == "false" {
-		w.buf = append(w.buf, text...)
-		return true
-	}
-	// Only the sign tells 1e+05 from a hexadecimal id.
-	e := len(text) - len("e+05")
-	return e > 0 && text[e]|0x20 == 'e' && (text[e+1] == '+' || text[e+1] == '-') && isPlainNumber(text[:e]) && w.float(text)
-}
-
-// isPlainNumber reports whether text is a number that nobody would mean as a name. 007, +49 and
-// 1e5 may be codes, and an integer beyond 64 bits would be rounded.
-func isPlainNumber(text []byte) bool {
-	s := strings.TrimPrefix(view(text), "-")
-	n := leadingDigits(s)
 	switch {
-	case n == 0 || n > 19 || n > 1 && s[0] == '0':
-		return false
-	case n == len(s):
-		return n < 19 || s <= "9223372036854775807"
+	case fits:
+	case !f.isStrict():
+		w.buf = appendString(w.buf, text)
+	case isAbsent(view(bytes.TrimSpace(text))):
+		w.buf = append(w.buf, "null"...)
+	case (f.typ == typeInt || f.typ == typeFloat) && w.upstreamList(f, text):
+	default:
+		w.misfit = cmp.Or(w.misfit, f)
 	}
-	return s[n] == '.' && n+1 < len(s) && leadingDigits(s[n+1:]) == len(s)-n-1
 }
 
-func leadingDigits(s string) (n int) {
-	for n < len(s) && s[n]-'0' <= 9 {
-		n++
+// isAbsent knows what loggers and databases write for no value.
+func isAbsent(text string) bool {
+	return text == "" || text == "-" || text == `\N` || strings.EqualFold(text, "null")
+}
+
+func (w *writer) auto(f *field, text []byte) bool {
+	fits := isPlainNumber(text) && w.fractions.isNumber(f.name, text) || string(text) == "true" || string(text) == "false"
+	if fits {
+		w.buf = append(w.buf, text...)
 	}
-	return n
+	return fits
 }
 
 func (w *writer) integer(text []byte) bool {
@@ -126,7 +141,8 @@ func (w *writer) integer(text []byte) bool {
 		w.buf = append(w.buf, text...)
 		return true
 	}
-	if len(bytes.TrimLeft(text, "+-0123456789")) > 0 {
+	text, decimals, _ := bytes.Cut(text, []byte(".")) // 3.0 has been through a float
+	if len(bytes.TrimLeft(text, "+-0123456789")) > 0 || len(bytes.TrimLeft(decimals, "0")) > 0 || len(bytes.TrimLeft(text, "+-")) == 0 {
 		return false
 	}
 	n, err := strconv.ParseInt(view(text), 10, 64)
@@ -136,19 +152,24 @@ func (w *writer) integer(text []byte) bool {
 	return err == nil
 }
 
-// float always writes a decimal point, so that a column does not begin as one of integers.
+// float always writes a decimal point, so that a column does not begin as one of integers, and no
+// more digits than a double has, so that it does not become one of texts.
 func (w *writer) float(text []byte) bool {
 	start := len(w.buf)
 	if isPlainNumber(text) {
 		w.buf = append(w.buf, text...)
 	} else {
 		// ParseFloat also reads NaN and hexadecimal numbers, and allocates its errors.
-		if len(bytes.TrimLeft(text, "+-.0123456789eE")) > 0 {
+		if len(bytes.TrimLeft(text, "+-.0123456789eE")) > 0 || len(bytes.TrimLeft(text, "+-")) == 0 {
 			return false
 		}
 		x, err := strconv.ParseFloat(view(text), 64)
 		if err != nil {
 			return false
+		}
+		if math.Abs(x) > 1<<53 {
+			w.buf = strconv.AppendFloat(w.buf, x, 'e', -1, 64)
+			return true
 		}
 		w.buf = strconv.AppendFloat(w.buf, x, 'f', -1, 64)
 	}
