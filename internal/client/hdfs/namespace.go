@@ -18,6 +18,7 @@ type FileInfo struct {
 	Size      int64  // of an open file, what its writer has reported so far
 	ModTime   time.Time
 	Type      fs.FileMode // 0, fs.ModeDir or fs.ModeSymlink
+	Mode      fs.FileMode // the permission bits
 	Encrypted bool        // it lies in an encryption zone
 }
 
@@ -25,7 +26,7 @@ func parseFileInfo(status pb.Message) FileInfo {
 	const isDir, isSymlink, hasCrypt = 1, 3, 2
 	info := FileInfo{
 		Name: status.String(2), Size: status.Int(3), ModTime: time.UnixMilli(status.Int(7)), ID: status.Uint(13),
-		Encrypted: status.Has(15) || status.Uint(18)&hasCrypt != 0,
+		Encrypted: status.Has(15) || status.Uint(18)&hasCrypt != 0, Mode: fs.FileMode(status.Message(4).Uint(1)) & fs.ModePerm,
 	}
 	switch status.Uint(1) {
 	case isDir:
@@ -109,6 +110,12 @@ func (c *Client) Rename(ctx context.Context, from, to string) error {
 func (c *Client) RenameOver(ctx context.Context, from, to string) error {
 	const overwrite = true
 	_, err := c.callOn(ctx, "rename2", from, pb.Builder{}.String(2, to).Bool(3, overwrite))
+	return err
+}
+
+// Chmod sets the permission bits.
+func (c *Client) Chmod(ctx context.Context, name string, mode fs.FileMode) error {
+	_, err := c.callOn(ctx, "setPermission", name, pb.Builder{}.Message(2, pb.Builder{}.Uint(1, uint64(mode))))
 	return err
 }
 

@@ -1,6 +1,6 @@
 // Package s3 is the client for S3-compatible stores: settings from fs.s3a.* and the AWS
-// variables and files, and the few requests that sinks and sources need. No write
-// but PutWithCRC replaces an object. Keys have no leading slash.
+// variables and files, and the few requests that sinks and sources need. Only
+// PutWithCRC and the writes that take an ETag replace an object. Keys have no leading slash.
 package s3
 
 import (

@@ -50,15 +50,20 @@ func (c *Client) UploadPart(ctx context.Context, u Upload, number int, body *io.
 // Complete makes the object appear. It fails with fs.ErrExist if the key is taken. After
 // a lost response it fails with that or with ErrNoUpload: Stat tells whether it worked.
 func (c *Client) Complete(ctx context.Context, u Upload, parts []Part) error {
+	options := minio.PutObjectOptions{ServerSideEncryption: c.customerKey()}
+	return c.wrap("PutObject (complete upload)", u.Key, c.withoutOverwrite(options, c.completion(ctx, u, parts)))
+}
+
+// completion returns the request that completes an upload.
+func (c *Client) completion(ctx context.Context, u Upload, parts []Part) func(minio.PutObjectOptions) error {
 	list := make([]minio.CompletePart, len(parts))
 	for i, p := range parts {
 		list[i] = minio.CompletePart{PartNumber: p.Number, ETag: p.ETag}
 	}
-	options := minio.PutObjectOptions{ServerSideEncryption: c.customerKey()}
-	return c.wrap("PutObject (complete upload)", u.Key, c.withoutOverwrite(options, func(options minio.PutObjectOptions) error {
+	return func(options minio.PutObjectOptions) error {
 		_, err := c.core.CompleteMultipartUpload(ctx, c.Bucket, u.Key, u.ID, list, options)
 		return err
-	}))
+	}
 }
 
 // TryComplete is to Complete what TryPut is to Put: it names a part with a wrong ETag.

@@ -51,7 +51,16 @@ var errStalled = errors.New("no data in time")
 
 // Open reads a file from offset on. The timeout holds for each Read, not for the whole.
 func (c *Client) Open(ctx context.Context, path string, offset int64) (io.ReadCloser, error) {
-	r := request{http.MethodGet, "OPEN", path, url.Values{"offset": {strconv.FormatInt(offset, 10)}}}
+	return c.open(ctx, path, url.Values{"offset": {strconv.FormatInt(offset, 10)}})
+}
+
+// OpenRange is Open for at most length bytes.
+func (c *Client) OpenRange(ctx context.Context, path string, offset, length int64) (io.ReadCloser, error) {
+	return c.open(ctx, path, url.Values{"offset": {strconv.FormatInt(offset, 10)}, "length": {strconv.FormatInt(length, 10)}})
+}
+
+func (c *Client) open(ctx context.Context, path string, params url.Values) (io.ReadCloser, error) {
+	r := request{http.MethodGet, "OPEN", path, params}
 	ctx, cancel := context.WithCancelCause(ctx)
 	watchdog := time.AfterFunc(c.timeout, func() { cancel(errStalled) })
 	defer watchdog.Stop()

@@ -18,6 +18,7 @@ type FileStatus struct {
 	Size        int64  `json:"length"` // lags while the file has a writer
 	ModifiedMs  int64  `json:"modificationTime"`
 	Replication int    `json:"replication"`
+	Permission  string `json:"permission"` // octal
 }
 
 // IsDir reports whether s is a directory.
@@ -81,7 +82,16 @@ func (c *Client) Mkdirs(ctx context.Context, dir string) error {
 // Rename fails with fs.ErrExist rather than overwrite. It fails with fs.ErrNotExist if
 // from or the directory of to is missing, and if it was repeated after a lost reply.
 func (c *Client) Rename(ctx context.Context, from, to string) error {
-	r := request{http.MethodPut, "RENAME", from, url.Values{"destination": {to}, "renameoptions": {"NONE"}}}
+	return c.rename(ctx, from, to, "NONE")
+}
+
+// RenameOver atomically replaces the file to, if there is one. HttpFS cannot, and fails with fs.ErrExist.
+func (c *Client) RenameOver(ctx context.Context, from, to string) error {
+	return c.rename(ctx, from, to, "OVERWRITE")
+}
+
+func (c *Client) rename(ctx context.Context, from, to, option string) error {
+	r := request{http.MethodPut, "RENAME", from, url.Values{"destination": {to}, "renameoptions": {option}}}
 	done := outcome{true}
 	if err := c.call(ctx, r, &done); err != nil || done.Boolean {
 		return err
@@ -131,6 +141,11 @@ func (c *Client) DefaultReplication(ctx context.Context) (int, error) {
 // SetReplication sets how many replicas a file is to have.
 func (c *Client) SetReplication(ctx context.Context, path string, n int) error {
 	return c.call(ctx, request{http.MethodPut, "SETREPLICATION", path, url.Values{"replication": {strconv.Itoa(n)}}}, &outcome{})
+}
+
+// SetPermission takes a FileStatus.Permission.
+func (c *Client) SetPermission(ctx context.Context, path, permission string) error {
+	return c.call(ctx, request{http.MethodPut, "SETPERMISSION", path, url.Values{"permission": {permission}}}, &outcome{})
 }
 
 // Replicas is how many DataNodes have reported the block that holds the byte at offset.
