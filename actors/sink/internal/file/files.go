@@ -66,6 +66,10 @@ type files struct {
 	lost    []*file            // whose records are to be written again
 	gone    []string           // keys that the next state removes
 	renamed []string           // the same, but only once names are synced
+
+	unfinished    map[*file]standing // see files_unfinished.go
+	standingOfNew standing
+	changed       task.Broadcast // with unfinished
 }
 
 type filesOptions struct {
@@ -155,7 +159,7 @@ func openFiles(open Open, env api.Env, at Location, o filesOptions) (*files, err
 		o.RetryInterval = 180 * time.Second
 	}
 	s := &files{filesOptions: o, env: env, backend: stores.backends[at.Store()], stores: stores, wake: at.Background.wake, over: make(chan struct{}),
-		background: at.Background, live: map[*file]struct{}{}}
+		background: at.Background, live: map[*file]struct{}{}, unfinished: map[*file]standing{}}
 	if _, err := s.rereader(Record{Store: at.Store()}); o.Rows && err != nil {
 		s.stores.close()
 		return nil, err
@@ -167,6 +171,11 @@ func openFiles(open Open, env api.Env, at Location, o filesOptions) (*files, err
 	if err != nil {
 		s.stores.close()
 		return nil, err
+	}
+	for _, f := range s.ready {
+		if !f.late {
+			s.unfinished[f] = underway
+		}
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop = stop

@@ -74,7 +74,7 @@ func (s *files) closeReady() {
 		case f.awaitsTrailer():
 			s.later(f)
 			s.poke()
-		case f.notBefore.After(now), !f.renaming && !f.unused() && f.rec.Path != f.rec.Final:
+		case f.notBefore.After(now), s.isWithheld(f), !f.renaming && !f.unused() && f.rec.Path != f.rec.Final:
 			s.later(f)
 		default:
 			s.close(f)
@@ -126,14 +126,19 @@ func (s *files) closed(f *file, published bool, err error) {
 	case err == nil && !published:
 		s.mu.Lock()
 		s.gone = append(s.gone, f.key)
+		s.noteFinished(f)
 		s.mu.Unlock()
 	case err == nil:
 		s.mu.Lock()
 		s.renamed = append(s.renamed, f.key)
+		s.noteFinished(f)
 		s.mu.Unlock()
 	case s.CloseTries > 0 && f.tries >= s.CloseTries:
 		// Its key stays: the next start tries again.
 		log.Error("cannot rename in-use file within hdfs.closeTries; will retry at the next start", "tries", f.tries, "err", err)
+		s.mu.Lock()
+		s.note(f, stuck)
+		s.mu.Unlock()
 	default:
 		log.Warn("cannot rename in-use file; will retry", "after", s.RetryInterval, "err", err)
 		f.notBefore = time.Now().Add(s.RetryInterval)

@@ -214,6 +214,7 @@ func (s *files) create(ctx context.Context, f *file, names func(try int) (name, 
 		f.w, f.key = w, fileKeyPrefix+strconv.FormatUint(s.next, 10)
 		s.next++
 		s.live[f] = struct{}{}
+		s.note(f, s.standingOfNew)
 		s.mu.Unlock()
 		return nil
 	}
@@ -250,6 +251,7 @@ func (s *files) undoFile(f *file) {
 		s.mu.Lock()
 		f.w = nil
 		delete(s.live, f)
+		s.noteFinished(f)
 		if err == nil { // else the next start finds it by its key
 			s.gone = append(s.gone, f.key)
 		}
@@ -266,6 +268,9 @@ func (s *files) undoFile(f *file) {
 		s.env.Log.Error("cannot roll back a failed write; the file is recovered at the next start", "file", f.rec.location(), "err", err)
 		s.mu.Lock()
 		f.broken = true
+		if !isNew {
+			s.note(f, stuck)
+		}
 		s.mu.Unlock()
 	}
 }

@@ -42,6 +42,7 @@ type hdfs struct {
 	hopeless []hopelessRecord // of the batch being delivered
 	placed   []*file          // for each record of that batch; nil if it is in none
 	rewriter rewriter
+	widener  *widener // nil unless the records decide on the columns
 
 	generation generation // with env.Portable
 
@@ -96,6 +97,9 @@ func startHDFS(open Open, settings hdfsSettings, s topologies.Settings, env api.
 	if h.rewriter, err = newRewriter(&h.hdfsSettings, h.env); err == nil {
 		err = h.parquet.OpenLake(h.env, h.at.Dir+"/"+h.below+"/"+h.filePrefix)
 	}
+	if err == nil {
+		h.widener, err = newWidener(h)
+	}
 	if err != nil {
 		h.files.abandon()
 		h.java.Close()
@@ -131,6 +135,14 @@ func (h *hdfs) announce(s topologies.Settings) {
 // Deliver writes batch: all of it to its buckets' files, or none. A record that
 // the serializer refuses goes to the dead letters once the rest is written.
 func (h *hdfs) Deliver(ctx context.Context, batch *api.Batch) error {
+	if h.widener != nil {
+		return h.widener.deliver(ctx, batch)
+	}
+	return h.deliverOnce(ctx, batch)
+}
+
+// deliverOnce may fail with a wideningNeed.
+func (h *hdfs) deliverOnce(ctx context.Context, batch *api.Batch) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	defer h.files.load.delivered(batch, time.Now())
@@ -139,7 +151,11 @@ func (h *hdfs) Deliver(ctx context.Context, batch *api.Batch) error {
 	if err := h.parquet.BeginBatch(ctx, batch.Views); err != nil {
 		return err
 	}
-	err := h.stage(batch)
+	skipped := len(h.rewriter.skipped)
+	err := h.stage(ctx, batch)
+	if err == nil {
+		err = h.widener.save(ctx)
+	}
 	if err == nil {
 		err = h.parquet.SaveTables(ctx)
 	}
@@ -165,7 +181,12 @@ func (h *hdfs) Deliver(ctx context.Context, batch *api.Batch) error {
 		h.noteSpans(batch)
 		for _, r := range h.hopeless {
 			h.env.DeadLetter(r.slab, r.i, "serialize", r.err.Error())
+			if h.widener != nil {
+				h.widener.status.refused(r.err)
+			}
 		}
+	} else {
+		h.rewriter.skipped = h.rewriter.skipped[:skipped]
 	}
 	clear(h.placed)
 	h.placed = h.placed[:0]
@@ -188,7 +209,7 @@ func (h *hdfs) Deliver(ctx context.Context, batch *api.Batch) error {
 	return err
 }
 
-func (h *hdfs) stage(batch *api.Batch) error {
+func (h *hdfs) stage(ctx context.Context, batch *api.Batch) error {
 	now := time.Now()
 	h.wall = now.Add(h.env.Faults.ClockOffset())
 	for view, v := range batch.Views {
@@ -197,7 +218,7 @@ func (h *hdfs) stage(batch *api.Batch) error {
 			if h.parquet.Skips(v.Slab, i) || h.rewriter.plan != nil && h.skipPublished(batch, view, i, now) {
 				continue
 			}
-			if err := h.append(v.Slab, i, now); err != nil {
+			if err := h.append(ctx, v.Slab, i, now); err != nil {
 				return err
 			}
 		}
@@ -205,7 +226,7 @@ func (h *hdfs) stage(batch *api.Batch) error {
 	return nil
 }
 
-func (h *hdfs) append(s *record.Slab, i int, now time.Time) error {
+func (h *hdfs) append(ctx context.Context, s *record.Slab, i int, now time.Time) error {
 	b, err := h.bucketOf(s, i, now)
 	if _, never := errors.AsType[undecodable](err); never {
 		h.hopeless = append(h.hopeless, hopelessRecord{s, i, err})
@@ -216,13 +237,16 @@ func (h *hdfs) append(s *record.Slab, i int, now time.Time) error {
 	if b.file != nil && !h.env.Portable && (b.full(&h.hdfsSettings) || !b.touched && b.file.deleted()) {
 		h.finish(b)
 	}
-	if err = h.appendTo(b, s, i); errors.Is(err, format.ErrSchemaChanged) {
+	if err = h.appendTo(ctx, b, s, i); errors.Is(err, format.ErrSchemaChanged) {
 		h.finish(b)
-		err = h.appendTo(b, s, i)
+		err = h.appendTo(ctx, b, s, i)
 	}
 	if err != nil && b.file != nil && b.records == 0 {
 		b.file.cancel()
 		h.release(b)
+	}
+	if _, waits := errors.AsType[*wideningNeed](err); waits {
+		return err
 	}
 	if err != nil && (!h.env.Compat || h.parquet != nil) && !errors.Is(err, format.ErrNotNow) {
 		h.hopeless = append(h.hopeless, hopelessRecord{s, i, err})
@@ -231,8 +255,11 @@ func (h *hdfs) append(s *record.Slab, i int, now time.Time) error {
 	return err
 }
 
-func (h *hdfs) appendTo(b *bucket, s *record.Slab, i int) error {
+func (h *hdfs) appendTo(ctx context.Context, b *bucket, s *record.Slab, i int) error {
 	if b.file == nil {
+		if err := h.widener.compare(ctx, s, i); err != nil {
+			return err
+		}
 		if err := h.open(b); err != nil {
 			return err
 		}
@@ -301,28 +328,27 @@ func (h *hdfs) expand(folder, prefix *escape.Escaper, s *record.Slab, i int, now
 	}
 	h.key = append(h.key, 0)
 	h.key, err = prefix.Expand(h.key, s, i, now)
-	h.cutNames()
+	h.key = h.cutNames(h.key)
 	if table != "" {
 		h.key = append(append(h.key, 0), table...)
 	}
 	return err
 }
 
-// cutNames cuts what is longer in the key than names of files may be.
-func (h *hdfs) cutNames() {
-	if len(h.key) <= h.prefixMax {
-		return
+// cutNames cuts, in place, what is longer in a bucket's key than names of files may be.
+func (h *hdfsSettings) cutNames(key []byte) []byte {
+	if len(key) <= h.prefixMax {
+		return key
 	}
-	limit, rest := nameMax, h.key
-	h.key = h.key[:0]
+	limit, rest := nameMax, key
+	key = key[:0]
 	for {
 		end := bytes.IndexAny(rest, "/\x00")
 		if end < 0 {
-			h.key = append(h.key, escape.CutRunes(rest, limit)...)
-			return
+			return append(key, escape.CutRunes(rest, limit)...)
 		}
 		separator := rest[end]
-		h.key = append(append(h.key, escape.CutRunes(rest[:end], limit)...), separator)
+		key = append(append(key, escape.CutRunes(rest[:end], limit)...), separator)
 		rest = rest[end+1:]
 		if separator == 0 {
 			limit = h.prefixMax
@@ -479,6 +505,7 @@ func (h *hdfs) Pending() api.Pending {
 
 // Abandon leaves everything as it is for the next run.
 func (h *hdfs) Abandon() {
+	h.widener.stop(0)
 	h.stop()
 	h.orphans.Wait()
 	h.mu.Lock()
@@ -494,6 +521,7 @@ func (h *hdfs) Abandon() {
 
 // Close finishes all files.
 func (h *hdfs) Close() error {
+	h.widener.stop(closeGrace)
 	h.stop()
 	h.orphans.Wait()
 	h.mu.Lock()

@@ -43,6 +43,8 @@ func (h *hdfsSettings) readBodyFields(s topologies.Settings, compat bool) {
 // undecodable is why a record has no bucket, and never will.
 type undecodable struct{ error }
 
+func (u undecodable) Unwrap() error { return u.error }
+
 // loadBody reads record i if its bucket depends on its body, and returns the name of its table, if it has one.
 func (h *hdfs) loadBody(s *record.Slab, i int) (_ string, err error) {
 	switch {
@@ -52,6 +54,9 @@ func (h *hdfs) loadBody(s *record.Slab, i int) (_ string, err error) {
 			table, values := h.parquet.Loaded()
 			h.fields.Use(values)
 			return table, nil
+		}
+		if need := h.widener.need(err, s, i); need != nil {
+			return "", need
 		}
 	case h.fields != nil:
 		err = h.fields.Load(h.env.Schemas, s, i)

@@ -151,6 +151,7 @@ func (s *files) settleUpload(f *file, err error) bool {
 	}
 	// At once: if the object is moved while its record remains, a crash would repeat it.
 	s.gone = append(s.gone, f.key)
+	s.noteFinished(f)
 	return true
 }
 

@@ -38,6 +38,7 @@ type Parquet struct {
 	jsonTimes                                bool
 	compression, rowGroupBytes               string
 	columns                                  []recordColumn
+	maxRewriteBytes                          int64
 
 	fixed   *fixedSchema // nil unless the schema is in the settings
 	tables  *tables      // with fixed, only to learn which release began the lake
@@ -69,7 +70,7 @@ func NewParquet(settings topologies.Settings) (*Parquet, error) {
 	p := &Parquet{
 		log:   slog.New(slog.DiscardHandler),
 		input: choice("input"), unknown: choice("unknownFields"), tombstones: choice("tombstones"), compression: choice("compression"),
-		unwrap: choice("unwrap"), lake: choice("lake"), jsonTimes: settings.Bool("jsonTimes"),
+		unwrap: choice("unwrap"), lake: choice("lake"), jsonTimes: settings.Bool("jsonTimes"), maxRewriteBytes: settings.Int64("maxRewriteBytes"),
 		rowGroupBytes: strconv.Itoa(settings.Int("rowGroupBytes")), columns: readRecordColumns(settings), layouts: map[*table.Columns]*layout{},
 	}
 	if p.unwrap == "debezium" {

@@ -69,8 +69,11 @@ func (p *Parquet) OpenLake(env api.Env, pattern string) (err error) {
 		o.Lake += "+debezium"
 	}
 	o.Debezium, o.ConnectTypes, o.JSONTimes = t.unwrap, t.unwrap || t.connect != nil, p.jsonTimes
+	t.hasTopic, t.mixes = strings.Contains(pattern, "%{topic}"), o.ByType
 	if p.input == plainInput {
 		t.plain = newPlainJSON(pattern, t.unwrap)
+		parts := patternPart.FindAllString(pattern, -1)
+		t.mixes = headerEscape.MatchString(parts[len(parts)-1])
 		o.Lake, o.Plain, o.ByTopic = o.Lake+"+json", true, true
 	}
 	o.RejectUnknown, o.IgnoreUnknown = p.unknown == "reject", p.unknown == "ignore"

@@ -83,7 +83,7 @@ func (p *Parquet) loadTombstone(dst []byte) error {
 
 // Loaded returns the name of the loaded row's table, and where to look for its fields.
 func (p *Parquet) Loaded() (tableName string, _ typed.Values) {
-	return p.row.Columns.Table, typed.Values{p.row.Named, p.row.written, p.row.event}
+	return p.row.Columns.Table, p.Values()
 }
 
 // Change returns the event from Debezium whose row is loaded, or a zero one. It works on nil.

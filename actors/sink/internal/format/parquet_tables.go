@@ -18,12 +18,14 @@ import (
 // tables makes rows of bodies that decide on their columns.
 type tables struct {
 	*table.Set
-	env     api.Env
-	connect *debezium.Connect // nil for other inputs
-	plain   *plainJSON        // likewise
-	unwrap  bool
-	opener  typed.Opener
-	room    [typed.RoomBytes]byte
+	env      api.Env
+	connect  *debezium.Connect // nil for other inputs
+	plain    *plainJSON        // likewise
+	unwrap   bool
+	hasTopic bool // the names of files have %{topic}
+	mixes    bool // the names of files have a header that does not set tables apart
+	opener   typed.Opener
+	room     [typed.RoomBytes]byte
 
 	// The event being loaded, and getVersions for it without an allocation.
 	slab     *record.Slab
@@ -78,7 +80,8 @@ func (t *tables) loadPlain(r *parquetRow, dst []byte, s *record.Slab, i int) err
 	if err == nil && r.Columns.Avro == "" {
 		r.Data = r.Data[:0] // nor is there a column "value"
 	}
-	r.event, r.change, r.unknown = b.event, b.change, r.Unmapped.Len()
+	r.written, r.event, r.change = b.Value, b.event, b.change
+	r.unknown = r.Unmapped.Len()
 	return err
 }
 

@@ -20,6 +20,7 @@ type process struct {
 	// At step pauseAt, meanwhile runs before the process goes on.
 	pauseAt   int64
 	meanwhile func()
+	onCrash   func() // if set, runs in each step that fails
 	// beforeReplace, if set, runs before the first step of each Replace.
 	beforeReplace func(original, repacked file.Record)
 	at            file.Location // of its backend
@@ -39,6 +40,9 @@ func (p *process) step() error {
 		p.meanwhile()
 	}
 	if p.killed.Load() || n == p.crashAt || p.crashAt > 0 && n > p.crashAt && !p.recovers {
+		if p.onCrash != nil {
+			p.onCrash()
+		}
 		return errCrashed
 	}
 	return nil

@@ -18,6 +18,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/backendtest"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/hdfs"
+	"github.com/sluicehq/sluice/actors/sink/internal/file/published"
 	"github.com/sluicehq/sluice/e2e/peers"
 	"github.com/sluicehq/sluice/e2e/tier"
 	client "github.com/sluicehq/sluice/internal/client/hdfs"
@@ -120,6 +121,7 @@ func testWithPeer(t *testing.T, name, variable string) {
 		backendtest.Run(t, open)
 		t.Run("repack", func(t *testing.T) { backendtest.RepackAtEveryCall(t, open, "hdfs", false) })
 		t.Run("repack in place", func(t *testing.T) { backendtest.RepackAtEveryCall(t, open, "hdfs", true) })
+		t.Run("widen", func(t *testing.T) { backendtest.WidenAtEveryCall(t, open, false) })
 		t.Run("parquet", func(t *testing.T) { backendtest.ParquetCrashAtEveryCall(t, open, "hdfs") })
 	})
 }
@@ -131,7 +133,7 @@ func (s store) destination() backendtest.Destination {
 		Open: func(fault func() error) file.Open {
 			return func(at file.Location) (file.Backend, error) {
 				b, err := hdfs.Open(s.locate(at))
-				last = &crashable{Backend: b, Replacer: b.(file.Replacer), fault: fault}
+				last = &crashable{Backend: b, Replacer: b.(file.Replacer), Store: b.(published.Store), fault: fault}
 				return last, err
 			}
 		},
@@ -163,6 +165,7 @@ func (s store) destination() backendtest.Destination {
 type crashable struct {
 	file.Backend
 	file.Replacer
+	published.Store
 	fault func() error
 
 	mu      sync.Mutex

@@ -84,6 +84,7 @@ func TestCrashSuite(t *testing.T) {
 	onBothStores(t, func(t *testing.T, b bucket) {
 		backendtest.Run(t, b.destination)
 		t.Run("repack", func(t *testing.T) { backendtest.RepackAtEveryCall(t, b.destination, "hdfs", false) })
+		t.Run("widen", func(t *testing.T) { backendtest.WidenAtEveryCall(t, b.destination, false) })
 		t.Run("parquet", func(t *testing.T) { backendtest.ParquetCrashAtEveryCall(t, b.destination, "hdfs") })
 	})
 }

@@ -14,7 +14,9 @@ func TestAnotherNodeContinuesAtEveryCallAndRequest(t *testing.T) {
 	for name, start := range map[string]func(*testing.T) bucket{"fake": fakeBucket, "SeaweedFS": realBucket} {
 		t.Run(name, func(t *testing.T) {
 			tier.Long(t)
-			backendtest.FailOverAtEveryCall(t, start(t).destination)
+			b := start(t)
+			backendtest.FailOverAtEveryCall(t, b.destination)
+			t.Run("widen", func(t *testing.T) { backendtest.WidenAtEveryCall(t, b.destination, true) })
 		})
 	}
 }

@@ -51,5 +51,6 @@ func TestCrashSuite(t *testing.T) {
 	})
 	t.Run("failover", func(t *testing.T) { backendtest.FailOverAtEveryCall(t, destination) })
 	t.Run("repack", func(t *testing.T) { backendtest.RepackAtEveryCall(t, destination, "hdfs", false) })
+	t.Run("widen", func(t *testing.T) { backendtest.WidenAtEveryCall(t, destination, false) })
 	t.Run("parquet", func(t *testing.T) { backendtest.ParquetCrashAtEveryCall(t, destination, "hdfs") })
 }

@@ -1,0 +1,111 @@
+package file
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+
+	"github.com/sluicehq/sluice/actors/sink/internal/format"
+	"github.com/sluicehq/sluice/actors/sink/internal/table"
+	"github.com/sluicehq/sluice/actors/sink/internal/widen"
+	"github.com/sluicehq/sluice/internal/schema/datum"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// After a restore of the sink's state or of the lake, or with a new data directory, a table may think a
+// column narrower or wider than its files have it. So before a run writes a set of columns for the first
+// time, it compares them with the footers of a few files.
+
+// knownTable is what this run has learned of a table's files.
+type knownTable struct {
+	home map[string]string // see tableNames
+	// compared are the last columns that agree with the files. It is a copy, since the table may be reopened.
+	compared table.Columns
+	// samples are the types of the files that have columns which the table lacks so far.
+	samples []*datum.Type
+	// settled are the columns on which the sink has decided since the samples were taken.
+	settled [][]string
+}
+
+// settle follows a decision on these columns. It works on nil.
+func (k *knownTable) settle(changes []widen.Change) {
+	for _, c := range changes {
+		if k != nil && !k.isSettled(c) {
+			k.settled = append(k.settled, c.Path)
+		}
+	}
+}
+
+func (k *knownTable) isSettled(c widen.Change) bool {
+	return slices.ContainsFunc(k.settled, func(path []string) bool { return slices.Equal(path, c.Path) })
+}
+
+// compare precedes a new file for the loaded row, which is that of record i. It fails with a
+// wideningNeed if the table or its files must change first. Under mu. It works on nil.
+func (w *widener) compare(ctx context.Context, s *record.Slab, i int) error {
+	if w == nil || w.store == nil || w.env.Rehearsal {
+		return nil
+	}
+	columns := w.parquet.Columns()
+	if columns.Avro == "" {
+		return nil
+	}
+	known, err := w.learn(ctx, columns.Table, s, i)
+	if err != nil || len(known.samples) == 0 || known.compared == *columns {
+		return err
+	}
+	_, continued := w.env.State[columns.Table]
+	found := w.tables.Compare(columns.Table, known.samples, continued)
+	found.Changes = slices.DeleteFunc(found.Changes, known.isSettled)
+	for _, conflict := range found.Conflicts {
+		w.status.warn(fmt.Sprintf("its older files have another shape in the column %s, so readers cannot join them with the new ones; give the sink a new directory", conflict))
+	}
+	if len(found.Changes) == 0 {
+		known.compared, known.samples = *columns, found.Unmatched
+		return nil
+	}
+	return &wideningNeed{widening: &widening{Widening: found.Widening, Home: known.home}, mends: true}
+}
+
+// learn samples the files of a table, once in a run.
+func (w *widener) learn(ctx context.Context, name string, s *record.Slab, i int) (*knownTable, error) {
+	if known := w.known[name]; known != nil {
+		return known, nil
+	}
+	known := &knownTable{home: w.homeOf(s, i)}
+	var err error
+	if !w.tables.Inherited() { // whose files have always differed
+		known.samples, err = w.filesOf(&widening{Widening: table.Widening{Table: name}, Home: known.home}).Sample(ctx)
+	}
+	if errors.Is(err, fs.ErrPermission) {
+		w.env.Log.Info("cannot compare the table's columns with those of its files, which may differ after a restore", "err", err)
+	} else if err != nil {
+		return nil, fmt.Errorf("compare the table's columns with those of its files: %w: %w", format.ErrNotNow, err)
+	}
+	w.known[name] = known
+	return known, nil
+}
+
+// homeOf returns the values of the path's headers for record i, which Load was given last.
+func (w *widener) homeOf(s *record.Slab, i int) map[string]string {
+	w.fields.Use(w.parquet.Values())
+	home := map[string]string{}
+	for _, name := range w.names.headers {
+		value, ok := s.Header(i, name)
+		if !ok && w.escapes.Missing != nil {
+			value = w.escapes.Missing(name)
+		}
+		home[name] = string(value)
+	}
+	return home
+}
+
+// need wraps a table.Widening that Load has returned for record i, and returns nil for any other error.
+func (w *widener) need(err error, s *record.Slab, i int) error {
+	if asked, ok := errors.AsType[*table.Widening](err); ok {
+		return &wideningNeed{widening: &widening{Widening: *asked, Home: w.homeOf(s, i)}}
+	}
+	return nil
+}
