@@ -193,7 +193,8 @@ func mustHaveMisfitsAsDeadLetters(t *testing.T, m *harness.Member, sink string, 
 	}
 	eventually(t, func() error {
 		var page struct{ Letters []struct{ Body []byte } }
-		harness.Must(t, json.Unmarshal([]byte(m.Is().Get("/api/v1/dlq/letters?limit=1000&queue=drift/"+sink)), &page))
+		_, body, _ := strings.Cut(m.Is().Get("/api/v1/dlq/letters?limit=1000&queue=drift/"+sink), "\n") // after the status
+		harness.Must(t, json.Unmarshal([]byte(body), &page))
 		got := map[string]bool{}
 		for _, letter := range page.Letters {
 			got[string(letter.Body)] = true
