@@ -102,6 +102,7 @@ func TestCSVFilesAreReadByTheirOwnHeaders(t *testing.T) {
 		"semicolons in text": {settings: columns, text: "1,10,a;b;c\n", want: []string{`{"id":1,"amount":10,"note":"a;b;c"}`}},
 		"one column":         {text: "name\nann\nbob\n", want: []string{`{"name":"ann"}`, `{"name":"bob"}`}},
 		"title":              {text: "Orders,,\n# by day, net\nid,amount,note\n1,10,a\n", want: []string{title, title, one}},
+		"grouped columns":    {text: "Account:,12\nOrder,,Values,\na,b,c,d\n1,2,3,4\n", want: []string{title, title, `{"a":1,"b":2,"c":3,"d":4}`}},
 		"reordered":          {settings: columns, text: "Note,ID,amount\na,1,10\n", want: []string{`{"note":"a","id":1,"amount":10}`}},
 		"more and fewer":     {settings: columns, text: "id,quantity,price,tax\n1,2,3,4\n", want: []string{`{"id":1,"quantity":2,"price":3,"tax":4}`}},
 		"years":              {settings: columns, text: "id,2023,2024\n1,2,3\n", want: []string{`{"id":1,"2023":2,"2024":3}`}},

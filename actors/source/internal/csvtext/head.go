@@ -131,6 +131,7 @@ func (c *Config) readHeadWith(text []byte, delimiter string) head {
 		return head{delimiter: delimiter}
 	}
 	titles := slices.IndexFunc(records, func(r headRecord) bool { return !r.title })
+	titles = max(titles, sparseRows(records))
 	if 0 < titles && titles <= titlesMax {
 		h := c.judge(records[titles:], delimiter)
 		// A row may have a single value too, so only a sure header makes a title of it.
@@ -140,8 +141,27 @@ func (c *Config) readHeadWith(text []byte, delimiter string) head {
 		}
 	}
 	h := c.judge(records, delimiter)
-	h.final = h.final && (titles >= 0 || len(records) > titlesMax)
+	maybeTitle := len(records) > 1 && records[0].isSparseFor(records[1]) && records[1].data == 0
+	h.final = h.final && (titles >= 0 || len(records) > titlesMax) && (!maybeTitle || len(records) > 2)
 	return h
+}
+
+// sparseRows counts the records above a full line of names, if rows follow that: a report's
+// parameters, or the merged cells that group its columns. It is -1 without such a line.
+func sparseRows(records []headRecord) int {
+	for i := 1; i+1 < len(records); i++ {
+		names, row := records[i], records[i+1]
+		isFull := names.data == 0 && names.filled == names.values && row.values == names.values && row.data > 0
+		if isFull && !slices.ContainsFunc(records[:i], func(r headRecord) bool { return !r.isSparseFor(names) }) {
+			return i
+		}
+	}
+	return -1
+}
+
+// isSparseFor allows for a header whose index column has no name.
+func (r headRecord) isSparseFor(names headRecord) bool {
+	return r.known == 0 && !r.whole && r.filled < names.filled-1
 }
 
 // judge decides whether the first of records is a header line.
