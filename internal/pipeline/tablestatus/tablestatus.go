@@ -39,6 +39,7 @@ type Board struct {
 type entry struct {
 	Status
 	warned time.Time // zero unless Warn has set Warning
+	advice string
 }
 
 // warningLasts is how long a Warning is shown after the last Warn.
@@ -58,7 +59,14 @@ func (b *Board) update(table string, change func(*entry)) {
 	if b.all()[table] == nil {
 		b.all()[table] = &entry{Status: Status{Table: table}}
 	}
+	b.all()[table].expire()
 	change(b.all()[table])
+}
+
+func (e *entry) expire() {
+	if !e.warned.IsZero() && time.Since(e.warned) >= warningLasts {
+		e.Warning, e.warned = "", time.Time{}
+	}
 }
 
 // Update changes the status of a table, which may be new.
@@ -70,6 +78,11 @@ func (b *Board) Update(table string, change func(*Status)) {
 func (b *Board) Warn(table, text string) (isNew bool) {
 	b.update(table, func(e *entry) { isNew, e.Warning, e.warned = e.Warning != text, text, time.Now() })
 	return isNew
+}
+
+// Advise sets a text that List adds to a table's Warning, for as long as it is not "".
+func (b *Board) Advise(table, text string) {
+	b.update(table, func(e *entry) { e.advice = text })
 }
 
 // Remove forgets a table.
@@ -85,10 +98,13 @@ func (b *Board) List() (list []Status) {
 	defer b.mu.Unlock()
 	for _, table := range slices.Sorted(maps.Keys(b.all())) {
 		e := b.all()[table]
-		if !e.warned.IsZero() && time.Since(e.warned) >= warningLasts {
-			e.Warning, e.warned = "", time.Time{}
+		e.expire()
+		status := e.Status
+		if status.Warning != "" && e.advice != "" {
+			status.Warning += "; "
 		}
-		list = append(list, e.Status)
+		status.Warning += e.advice
+		list = append(list, status)
 	}
 	return list
 }

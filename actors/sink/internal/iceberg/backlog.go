@@ -37,6 +37,8 @@ type part struct {
 	table, uuid string
 	records     int64
 	oldestMs    int64
+	// properties are the table's as of the first row.
+	properties map[string]string
 
 	changes *upsert.Changes           // for upserts
 	files   map[upsert.Target]*buffer // for appends
@@ -55,7 +57,7 @@ func newBacklog(number int, dir spool.Dir) *backlog {
 func (b *backlog) partOf(in *intake, first *rows.Row) *part {
 	p := b.parts[in]
 	if p == nil {
-		p = &part{table: in.name, uuid: in.table.UUID, oldestMs: first.Order.TimestampMs, files: map[upsert.Target]*buffer{}}
+		p = &part{table: in.name, uuid: in.table.UUID, properties: in.table.Properties, oldestMs: first.Order.TimestampMs, files: map[upsert.Target]*buffer{}}
 		if in.format.Upsert {
 			p.changes = upsert.NewChanges(b.log)
 		}

@@ -5,17 +5,22 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/sluicehq/sluice/actors/internal/recordfield"
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/catalog"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
+	"github.com/sluicehq/sluice/actors/sink/internal/table"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
 const (
 	// conflictTries bounds the attempts of one step while other writers come first.
 	conflictTries = 5
+	// maxWidenings bounds the rewrites for one batch. It then fails, and goes on when it comes again.
+	maxWidenings = 100
 	// keptBatchBytes is the largest buffer that is used again for the next batch.
 	keptBatchBytes = 8 << 20
 )
@@ -33,6 +38,12 @@ type batch struct {
 	forgottenMs map[*intake]int64
 }
 
+// widenFor is the error of a record whose table needs wider columns.
+type widenFor struct {
+	*table.Widening
+	in *intake
+}
+
 type tableRow struct {
 	rows.Row
 	in *intake
@@ -42,7 +53,8 @@ type tableRow struct {
 type letter struct {
 	slab   *record.Slab
 	index  int
-	reason string
+	reason error
+	in     *intake // nil if its topic has none yet
 }
 
 func (b *batch) reset() {
@@ -57,21 +69,49 @@ func (b *batch) reset() {
 // setAside makes dead letters of the records that have no row.
 func (b *batch) setAside(env api.Env) {
 	for _, l := range b.letters {
-		env.DeadLetter(l.slab, l.index, "serialize", l.reason)
+		env.DeadLetter(l.slab, l.index, "serialize", l.reason.Error())
+	}
+}
+
+// warnOfMisfits shows the fields of the letters whose values no column can hold.
+func (b *batch) warnOfMisfits(to *status, now time.Time) {
+	var warned []*intake
+	for _, l := range b.letters {
+		if _, misfits := errors.AsType[*table.Misfit](l.reason); misfits && l.in != nil {
+			l.in.misfits.Note(l.reason, now)
+			if !slices.Contains(warned, l.in) {
+				warned = append(warned, l.in)
+			}
+		}
+	}
+	for _, in := range warned {
+		to.board.Warn(in.name, strings.Join(in.misfits.Warnings(now), "; "))
 	}
 }
 
 // make makes the rows of views, and returns once their tables have the columns for them.
 func (b *batch) make(ctx context.Context, r *router, views []record.View) error {
-	for try := 1; ; try++ {
+	for try, widenings := 1, 0; ; try++ {
 		changed := false
 		err := b.encode(ctx, r, views)
 		err = cmp.Or(r.keys.store(ctx, r.keep), err)
+		wider, widens := errors.AsType[widenFor](err)
+		if widens && widenings < maxWidenings {
+			err = nil // first the table gets the columns of the earlier rows, since one of them may be the one to widen
+		}
 		for _, in := range b.touched {
 			if err == nil {
 				var evolved bool
 				evolved, err = in.evolve(ctx, r.tables)
 				changed = changed || evolved
+			}
+		}
+		if widens && err == nil {
+			err = r.answer(ctx, wider.in, wider.Widening)
+			widenings++
+			if err == nil {
+				try--
+				continue
 			}
 		}
 		// After a change the rows are made once more, so that they share a file with those that follow.
@@ -97,7 +137,7 @@ func (b *batch) encode(ctx context.Context, r *router, views []record.View) erro
 				err = b.add(ctx, r, in, views, v.Slab, i)
 			}
 			if reason, isUnfit := errors.AsType[unfit](err); isUnfit {
-				b.letters = append(b.letters, letter{v.Slab, i, reason.Error()})
+				b.letters = append(b.letters, letter{v.Slab, i, reason.error, in})
 			} else if err != nil && !errors.Is(err, rows.ErrSkip) {
 				return err
 			}
@@ -129,6 +169,9 @@ func (b *batch) touch(ctx context.Context, r *router, topic []byte, views []reco
 
 func (b *batch) add(ctx context.Context, r *router, in *intake, views []record.View, s *record.Slab, i int) error {
 	row, err := in.maker.Row(b.data[len(b.data):], views, s, i)
+	if job, widens := errors.AsType[*table.Widening](err); widens {
+		return widenFor{job, in}
+	}
 	switch {
 	case err != nil && b.redriven:
 		return asUnfit(err)

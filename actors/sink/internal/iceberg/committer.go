@@ -11,9 +11,12 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/catalog"
+	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/snapshot"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/spool"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/upsert"
+	"github.com/sluicehq/sluice/actors/sink/internal/table"
+	"github.com/sluicehq/sluice/actors/sink/internal/widen"
 	"github.com/sluicehq/sluice/internal/backoff"
 )
 
@@ -48,7 +51,10 @@ type committer struct {
 func (c *committer) writerOf(table string) *tableWriter {
 	w := c.writers[table]
 	if w == nil {
-		w = &tableWriter{writer: c.checkpoints.writer, place: c.set.place(), tables: c.tables, scratch: c.scratch, report: tableReport{c.status, table}, lister: new(snapshot.Lister)}
+		w = &tableWriter{
+			set: c.set, writer: c.checkpoints.writer, place: c.set.place(), tables: c.tables, scratch: c.scratch,
+			report: tableReport{c.status, table}, lister: new(snapshot.Lister), confirm: c.confirmOwner,
+		}
 		w.keys, w.sources = c.index.NewView(w.lister, w.report), c.sources
 		if c.set.maintenance {
 			w.maintenance = &maintenance{maxSnapshots: c.set.maxSnapshots}
@@ -59,7 +65,7 @@ func (c *committer) writerOf(table string) *tableWriter {
 }
 
 // stage writes the files of a backlog, and returns the state that names them.
-func (c *committer) stage(ctx context.Context, b *backlog) (api.State, error) {
+func (c *committer) stage(ctx, running context.Context, b *backlog) (api.State, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	b.flush()
@@ -71,7 +77,7 @@ func (c *committer) stage(ctx context.Context, b *backlog) (api.State, error) {
 	}
 	state := api.State{}
 	for _, part := range b.parts {
-		p, err := c.writerOf(part.table).stage(ctx, b, part)
+		p, err := c.writerOf(part.table).stage(ctx, running, b, part)
 		if err != nil {
 			for _, w := range c.writers {
 				w.unstage(ctx)
@@ -181,6 +187,10 @@ func (c *committer) finishTable(ctx context.Context, p *pending) error {
 		if err == nil {
 			err = w.commit(ctx, t, p, c.checkpoints.next())
 		}
+		if inexact, ok := errors.AsType[*widen.InexactError](err); ok { // another writer has widened the column, but not for these rows
+			_, err = w.widen(ctx, wideningOf(inexact.Path, inexact.To), nil)
+			err = cmp.Or(err, catalog.ErrConflict)
+		}
 		if errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("%w; bring the file back, or %s", err, rereadAdvice)
 		}
@@ -217,7 +227,18 @@ func (c *committer) confirmOwner(ctx context.Context) error {
 	return c.env.Keep(ctx, api.State{})
 }
 
-// maintain takes one step for a table, and reports whether more is to do.
+// widen rewrites a table once all have their pending commits. No backlog must be on its way, and none is staged meanwhile.
+func (c *committer) widen(ctx context.Context, name string, job *table.Widening, onProgress func(done, total int64)) (widen.Merged, error) {
+	if err := c.finish(ctx, ctx); err != nil {
+		return widen.Merged{}, err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.writerOf(name).widen(ctx, job, onProgress)
+}
+
+// maintain takes one step for a table, and reports whether more is to do. Without maintenance it
+// only converts former files.
 func (c *committer) maintain(ctx context.Context, table string) (more bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -225,6 +246,11 @@ func (c *committer) maintain(ctx context.Context, table string) (more bool) {
 		return false
 	}
 	w := c.writerOf(table)
+	if w.maintenance == nil {
+		if t, err := c.tables.get(ctx, table); err != nil || t.Properties[rows.WidenedProperty] == "" {
+			return false
+		}
+	}
 	t, err := c.tables.Load(ctx, table)
 	if errors.Is(err, catalog.ErrNoTable) || err == nil && w.writer.lastCommit(t).id == 0 {
 		return false
@@ -233,6 +259,12 @@ func (c *committer) maintain(ctx context.Context, table string) (more bool) {
 		w.checkRollback(t)
 		removed, _ := w.writer.removed(t) // the next commit tells
 		w.keys.WarnOfPlaceholders(removed)
+		t = c.convertFormerFiles(ctx, w, t)
+	}
+	if w.maintenance == nil || w.unconverted { // a compaction would drop the values of former files
+		return false
+	}
+	if err == nil {
 		err = c.confirmOwner(ctx)
 	}
 	if err == nil {
@@ -242,6 +274,19 @@ func (c *committer) maintain(ctx context.Context, table string) (more bool) {
 		w.maintenance.report(w.report, err, time.Now())
 	}
 	return more && err == nil
+}
+
+// convertFormerFiles shows a failure as that of a commit, which would fail alike.
+func (c *committer) convertFormerFiles(ctx context.Context, w *tableWriter, t *catalog.Table) *catalog.Table {
+	converted, err := w.convertFormerFiles(ctx, ctx, t)
+	if err == nil && w.unconverted {
+		c.status.resumed(t.Name)
+	}
+	w.unconverted = err != nil
+	if err != nil {
+		_ = c.failed(ctx, inTable(t.Name, err)) // it returns its argument
+	}
+	return converted
 }
 
 // close returns why commits are left to the next run, if any are.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/catalog"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
+	"github.com/sluicehq/sluice/actors/sink/internal/table"
 )
 
 // intake makes the rows of one table, and keeps the table's schema ahead of them.
@@ -25,6 +26,27 @@ type intake struct {
 	schema *iceberg.Schema // as maker was given it
 	// needs is the layout of the last row of this batch, or nil.
 	needs *rows.Layout
+
+	refused bool // maker has refused a widening
+	misfits table.Misfits
+}
+
+func (f format) newMaker(set *settings) *rows.Maker {
+	return rows.NewMaker(set.rows, rows.Format{Input: f.Input, Debezium: f.Debezium, HasKey: f.Upsert}, f.Upsert)
+}
+
+// makerOf returns a Maker that uses t, gives field ids above lastID, and needs Close.
+func makerOf(t *catalog.Table, set *settings, lastID int) (*rows.Maker, error) {
+	f, _, err := storedFormat(t, set)
+	if err != nil {
+		return nil, err
+	}
+	maker := f.newMaker(set)
+	if err := maker.Use(t.Schema(), lastID, t.Spec(t.DefaultSpecID), t.Properties[columnsProperty]); err != nil {
+		maker.Close()
+		return nil, err
+	}
+	return maker, nil
 }
 
 // follow continues from t, if that has other columns or partitions than the version before.

@@ -75,7 +75,7 @@ func (d *database) deliver(lists ...[]keyChange) {
 			if e.header != "" {
 				b.Views[0].Slab.SetHeader(0, e.header, []byte(e.value))
 			}
-			d.must(d.node.Deliver(d.node.ctx, b))
+			d.must(d.node.deliverBatch(b))
 		}
 	}
 }

@@ -37,6 +37,8 @@ type pending struct {
 
 	backlog int  // its number; 0 if an earlier run wrote it
 	fresh   bool // its files were written just now
+	// widened is the table's rows.WidenedProperty as of its files; "" if an earlier run wrote them.
+	widened string
 }
 
 func (p *pending) key() string { return pendingPrefix + p.Table }

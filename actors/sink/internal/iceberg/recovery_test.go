@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/catalog"
+	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/datafile"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/snapshot"
 )
 
@@ -62,7 +63,7 @@ func TestTheFilesOfARenamedTableAreNoOrphans(t *testing.T) {
 	}
 	data, _, err := new(snapshot.Lister).Live(t.Context(), renamed)
 	r.must(err)
-	r.must(readLastByte(t.Context(), renamed, data[0]))
+	r.must(datafile.CheckExists(t.Context(), renamed.Files, data[0]))
 }
 
 func TestARestoredClusterKeepsItsPositionWhenAnOldTableTurnsUp(t *testing.T) {

@@ -23,6 +23,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/datafile"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/snapshot"
+	"github.com/sluicehq/sluice/actors/sink/internal/refusal"
 	"github.com/sluicehq/sluice/actors/sink/internal/rewrite"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/schema/datum"
@@ -178,12 +179,17 @@ func (s *session) keep(_ context.Context, state api.State) error {
 type faulty struct {
 	catalog.Catalog
 	commit func(apply func() (*catalog.Table, error)) (*catalog.Table, error) // may be nil
+	// widen is commit for a rewrite.
+	widen func(apply func() (*catalog.Table, error)) (*catalog.Table, error)
 }
 
 func (f *faulty) Close() {} // a lost request may yet arrive
 
 func (f *faulty) Commit(ctx context.Context, base *catalog.Table, change catalog.Change) (*catalog.Table, error) {
 	apply := func() (*catalog.Table, error) { return f.Catalog.Commit(context.WithoutCancel(ctx), base, change) }
+	if change.Properties[rows.WidenedProperty] != "" && f.widen != nil {
+		return f.widen(apply)
+	}
 	if change.Properties["sluice.commit.w"] == "" || f.commit == nil {
 		return apply()
 	}
@@ -213,7 +219,7 @@ func newRig(t testing.TB, topics ...string) *rig {
 		t: t, catalog: c, topics: topics, journal: (&journal{values: map[string][]byte{}}).restored(1),
 		set: settings{
 			rows:  rows.Options{Input: "auto", Unwrap: "auto", AddColumns: true, Log: slog.New(slog.DiscardHandler)},
-			table: topicEscape, mode: auto, commitInterval: time.Minute, maxSnapshots: 100,
+			table: topicEscape, mode: auto, commitInterval: time.Minute, maxSnapshots: 100, maxRewriteBytes: 1 << 30,
 		},
 	}
 }
@@ -279,11 +285,25 @@ func (n *node) deliver() error {
 	if len(events) == 0 {
 		return nil
 	}
-	err := n.Deliver(n.ctx, batchOf(events))
+	err := n.deliverBatch(batchOf(events))
 	if err == nil {
 		n.position += len(events)
 	}
 	return err
+}
+
+// deliverBatch commits first if the sink asks for that, as its actor does.
+func (n *node) deliverBatch(b *api.Batch) error {
+	err := n.Deliver(n.ctx, b)
+	if !errors.Is(err, refusal.ErrCommitFirst) {
+		return err
+	}
+	p, err := n.prepare()
+	if err != nil {
+		return err
+	}
+	p.Committed()
+	return n.Deliver(n.ctx, b)
 }
 
 // prepare commits to the channel, but not yet to the tables.
@@ -310,7 +330,7 @@ func (n *node) commit() {
 func (n *node) redrive(e event) {
 	b := batchOf([]event{e})
 	b.Origin = rewrite.LettersOrigin + "0"
-	n.session.rig.must(n.Deliver(n.ctx, b))
+	n.session.rig.must(n.deliverBatch(b))
 }
 
 func (r *rig) load(table string) *catalog.Table {

@@ -10,7 +10,9 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/checkpoint"
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/catalog"
+	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/maintain"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
+	"github.com/sluicehq/sluice/actors/sink/internal/table"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -25,6 +27,8 @@ type router struct {
 	keep   func(context.Context, api.State) error
 	writer writer
 	keys   primaryKeys
+	// widen rewrites a table; see tableWriter.widen.
+	widen func(ctx context.Context, table string, job *table.Widening) error
 
 	byTopic map[string]*intake
 	byName  map[string]*intake
@@ -34,9 +38,13 @@ type router struct {
 // unfit is the fault of one record, which becomes a dead letter.
 type unfit struct{ error }
 
-// asUnfit blames the record for an error of package rows, unless it is to be skipped or the registry is down.
+func (u unfit) Unwrap() error { return u.error }
+
+// asUnfit blames the record for an error of package rows, unless it is to be skipped, its table must
+// widen or the registry is down.
 func asUnfit(err error) error {
-	if err == nil || errors.Is(err, rows.ErrSkip) || schema.Retryable(err) {
+	_, widens := errors.AsType[*table.Widening](err)
+	if err == nil || widens || errors.Is(err, rows.ErrSkip) || schema.Retryable(err) {
 		return err
 	}
 	return unfit{err}
@@ -116,7 +124,7 @@ func (r *router) newIntake(ctx context.Context, name string, t *catalog.Table, t
 	if in.format, err = r.formatOf(ctx, name, t, topic, from); err != nil {
 		return nil, err
 	}
-	in.maker = rows.NewMaker(r.set.rows, rows.Format{Input: in.format.Input, Debezium: in.format.Debezium, HasKey: in.format.Upsert}, in.format.Upsert)
+	in.maker = in.format.newMaker(r.set)
 	if t == nil {
 		err = r.create(ctx, in, from)
 	}
@@ -234,6 +242,28 @@ func (r *router) follow(ctx context.Context, in *intake) error {
 		err = in.follow(t)
 	}
 	return inTable(in.name, err)
+}
+
+// answer rewrites the table of in for a record, or else makes such records dead letters.
+func (r *router) answer(ctx context.Context, in *intake, job *table.Widening) error {
+	err := r.widen(ctx, in.name, job)
+	if why, refused := errors.AsType[maintain.Refusal](err); refused {
+		r.status.log.Warn("a table cannot be rewritten, so records that need wider columns are dead letters", "table", in.name, "columns", job.Describe(nil), "err", why)
+		in.maker.Refuse(job, why)
+		in.refused = true
+		return nil
+	}
+	return inTable(in.name, err)
+}
+
+// forgetRefusals lets a redrive try again, since the operator may have removed their cause.
+func (r *router) forgetRefusals() {
+	for _, in := range r.byName {
+		if in.refused {
+			in.maker.Close()
+			in.maker, in.table, in.refused = in.format.newMaker(r.set), nil, false
+		}
+	}
 }
 
 func (r *router) drop(in *intake) {

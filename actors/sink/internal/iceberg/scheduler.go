@@ -36,6 +36,13 @@ func (s *scheduler) add(table string) {
 	task.Notify(s.wake)
 }
 
+// tables returns all that have had a turn.
+func (s *scheduler) tables() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Sorted(maps.Keys(s.known))
+}
+
 func (s *scheduler) addAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

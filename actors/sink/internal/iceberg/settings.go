@@ -30,20 +30,21 @@ const (
 )
 
 type settings struct {
-	catalog        catalog.Config
-	rows           rows.Options
-	table          string // with topicEscape
-	mode           string
-	commitInterval time.Duration
-	maintenance    bool
-	maxSnapshots   int
+	catalog         catalog.Config
+	rows            rows.Options
+	table           string // with topicEscape
+	mode            string
+	commitInterval  time.Duration
+	maintenance     bool
+	maxSnapshots    int
+	maxRewriteBytes int64
 }
 
 func readSettings(s topologies.Settings) (settings, error) {
 	set := settings{
 		catalog: catalog.ReadConfig(s), rows: rows.ReadOptions(s),
 		table: strings.TrimSpace(s.String("table")), mode: strings.ToLower(strings.TrimSpace(s.String("mode"))),
-		maintenance: s.Bool("maintenance"), maxSnapshots: s.Int("maxSnapshots"),
+		maintenance: s.Bool("maintenance"), maxSnapshots: s.Int("maxSnapshots"), maxRewriteBytes: int64(s.Int("maxRewriteBytes")),
 	}
 	if fixed := strings.ReplaceAll(set.table, topicEscape, "t"); len(fixed) > maxNameBytes || !isTableName(fixed) {
 		s.Fail("table", fmt.Sprintf("use up to %d letters, digits, _ and -, and %s; the part before a dot belongs in namespace", maxNameBytes, topicEscape))

@@ -3,6 +3,7 @@
 //
 // Deliver makes rows (batch.go) for the table of each topic (router.go, intake.go), and adds them to
 // a backlog. The committer takes that into the tables, and maintains them in between.
+// A record that needs a wider column waits until its table is rewritten (widening.go).
 package iceberg
 
 import (
@@ -22,7 +23,9 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/catalog"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/spool"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/upsert"
+	"github.com/sluicehq/sluice/actors/sink/internal/refusal"
 	"github.com/sluicehq/sluice/actors/sink/internal/rewrite"
+	"github.com/sluicehq/sluice/actors/sink/internal/table"
 	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -48,6 +51,8 @@ type sink struct {
 	backlog     *backlog
 	previous    time.Time // when the backlog before was handed over
 	failedTable string    // of the last Deliver
+	// accepted is closed when the channel has committed the backlog before; nil without one.
+	accepted chan struct{}
 }
 
 var _ api.Durable = (*sink)(nil)
@@ -88,7 +93,7 @@ func start(set *settings, env api.Env, c catalog.Catalog) (api.Sink, error) {
 
 	tables := newTables(c)
 	scratch := spool.Dir{Path: env.ScratchDir, Cipher: env.StagingCipher, Admit: env.AdmitStaging}
-	s.router = &router{set: set, tables: tables, topics: topics, status: s.status, keep: env.Keep, byTopic: map[string]*intake{}, byName: map[string]*intake{}}
+	s.router = &router{set: set, tables: tables, topics: topics, status: s.status, keep: env.Keep, widen: s.widen, byTopic: map[string]*intake{}, byName: map[string]*intake{}}
 	s.committer = &committer{
 		set: set, env: env, tables: tables, checkpoints: &checkpointStore{ctx: s.running, tables: tables}, status: s.status,
 		scratch: scratch, sources: topicSources{set, topics}, index: upsert.NewIndex(scratch), writers: map[string]*tableWriter{},
@@ -156,20 +161,27 @@ func (s *sink) attach(topics []string) error {
 	}
 	for _, name := range names {
 		s.scheduler.add(name)
+		s.adviseOn(s.running, name)
 	}
 	return nil
 }
 
-// turn finishes what is pending, and then, with maintenance, takes a step for a table.
+// turn finishes what is pending, and then takes a step for a table.
 func (s *sink) turn(table string) (more bool) {
-	return s.committer.finish(s.ctx, s.running) == nil && s.set.maintenance && s.committer.maintain(s.running, table)
+	return s.committer.finish(s.ctx, s.running) == nil && s.committer.maintain(s.running, table)
 }
 
 // Deliver implements api.Sink.
 func (s *sink) Deliver(ctx context.Context, b *api.Batch) error {
 	defer s.batch.reset()
 	s.batch.redriven = strings.HasPrefix(b.Origin, rewrite.LettersOrigin)
+	if s.batch.redriven {
+		s.router.forgetRefusals()
+	}
 	err := s.batch.make(ctx, s.router, b.Views)
+	if errors.Is(err, refusal.ErrCommitFirst) {
+		return refusal.ErrCommitFirst
+	}
 	if s.noteDelivery(ctx, b, err); err != nil {
 		return err
 	}
@@ -189,7 +201,24 @@ func (s *sink) Deliver(ctx context.Context, b *api.Batch) error {
 		}
 	}
 	s.batch.setAside(s.env)
+	s.batch.warnOfMisfits(s.status, time.Now())
 	return nil
+}
+
+// widen rewrites a table once it has all rows that were delivered.
+func (s *sink) widen(ctx context.Context, name string, job *table.Widening) error {
+	if len(s.backlog.parts) > 0 {
+		return refusal.ErrCommitFirst
+	}
+	if s.accepted != nil {
+		select {
+		case <-s.accepted:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	_, err := s.committer.widen(ctx, name, job, nil)
+	return err
 }
 
 // noteDelivery shows a table for which no rows can be made, until they can.
@@ -221,13 +250,15 @@ func (s *sink) Pending() api.Pending {
 	b := s.backlog
 	s.backlog, s.previous = newBacklog(b.number+1, s.committer.scratch), time.Now()
 	period.IcebergCommit.Fired()
-	return commit{s, b}
+	s.accepted = make(chan struct{})
+	return commit{s, b, s.accepted}
 }
 
 // commit is the api.Pending of a backlog.
 type commit struct {
 	*sink
-	backlog *backlog
+	backlog  *backlog
+	accepted chan struct{}
 }
 
 // Sync never stops the node: until the channel has committed, the records can be read again.
@@ -235,7 +266,7 @@ func (c commit) Sync() (state api.State, err error) {
 	defer c.backlog.log.Close()
 	if err = c.committer.finish(c.ctx, c.running); err == nil {
 		c.scheduler.catchUp(c.running, c.turn) // or commits that follow each other at once would starve maintenance
-		state, err = c.committer.stage(c.ctx, c.backlog)
+		state, err = c.committer.stage(c.ctx, c.running, c.backlog)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", api.ErrUnavailable, err)
@@ -246,6 +277,7 @@ func (c commit) Sync() (state api.State, err error) {
 func (c commit) Committed() {
 	c.committer.accept()
 	c.settled()
+	close(c.accepted)
 	for _, p := range c.backlog.parts {
 		c.scheduler.add(p.table)
 	}

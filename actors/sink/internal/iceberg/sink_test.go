@@ -33,6 +33,28 @@ func (r *rig) dirOf(table string) string {
 	return strings.TrimPrefix(r.load(table).Location, "file://")
 }
 
+// editMetadata writes a table's next version as another program would.
+func (r *rig) editMetadata(table string, edit func(text []byte) []byte) {
+	r.t.Helper()
+	dir := filepath.Join(r.dirOf(table), "metadata")
+	hint, err := os.ReadFile(filepath.Join(dir, "version-hint.text"))
+	r.must(err)
+	var version int
+	_, err = fmt.Sscan(string(hint), &version)
+	r.must(err)
+	text, err := os.ReadFile(filepath.Join(dir, fmt.Sprintf("v%d.metadata.json", version)))
+	r.must(err)
+	r.must(os.WriteFile(filepath.Join(dir, fmt.Sprintf("v%d.metadata.json", version+1)), edit(text), 0o644))
+}
+
+func (r *rig) rollBack(table string, snapshotID int64) {
+	r.t.Helper()
+	r.editMetadata(table, func(text []byte) []byte { return withHead(r.t, text, snapshotID) })
+	if head := r.load(table).Head().ID; head != snapshotID {
+		r.t.Fatalf("the head is %d, want %d", head, snapshotID)
+	}
+}
+
 func TestEachTopicBecomesATable(t *testing.T) {
 	r := newRig(t, "shop.Orders", "shop-orders")
 	n := r.start()
@@ -242,7 +264,7 @@ func TestALateRequestOfTheLastRunIsNoClone(t *testing.T) {
 	_ = n.committer.finishOnce(n.ctx)
 	n.Abandon()
 
-	r.catalog = &faulty{r.catalog, func(apply func() (*catalog.Table, error)) (*catalog.Table, error) {
+	r.catalog = &faulty{Catalog: r.catalog, commit: func(apply func() (*catalog.Table, error)) (*catalog.Table, error) {
 		if request := late; request != nil {
 			late = nil
 			_, _ = request()
@@ -277,18 +299,7 @@ func TestARollbackIsReportedAndItsRowsAreReplaced(t *testing.T) {
 	r.produce("a", `{"v":"2"}`)
 	n.commit()
 
-	dir, second := filepath.Join(r.dirOf("t"), "metadata"), r.load("t").Head().ID
-	hint, err := os.ReadFile(filepath.Join(dir, "version-hint.text"))
-	r.must(err)
-	var version int
-	_, err = fmt.Sscan(string(hint), &version)
-	r.must(err)
-	text, err := os.ReadFile(filepath.Join(dir, fmt.Sprintf("v%d.metadata.json", version)))
-	r.must(err)
-	r.must(os.WriteFile(filepath.Join(dir, fmt.Sprintf("v%d.metadata.json", version+1)), withHead(t, text, first), 0o644))
-	if head := r.load("t").Head().ID; head != first {
-		t.Fatalf("the head is %d, want %d and not %d", head, first, second)
-	}
+	r.rollBack("t", first)
 
 	r.produce("a", `{"v":"3"}`)
 	n.commit()

@@ -95,6 +95,13 @@ func (s *status) recovered(table string) {
 	s.clearCause(table)
 }
 
+// resumed forgets why a table could not be rewritten.
+func (s *status) resumed(table string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.clearCause(table)
+}
+
 // settled follows a commit that all its tables have. A table that has nothing waiting has no cause either.
 func (s *status) settled() {
 	s.mu.Lock()
@@ -151,6 +158,10 @@ func (r tableReport) Progress(text string) {
 	if text != "" {
 		r.log.Info(text, "table", r.table)
 	}
+	r.showProgress(text)
+}
+
+func (r tableReport) showProgress(text string) {
 	r.board.Update(r.table, func(t *tablestatus.Status) { t.Progress = text })
 }
 
@@ -161,10 +172,13 @@ func (r tableReport) Warn(text string) {
 }
 
 func (r tableReport) WarnWhile(holds bool, text string) {
-	isOther := func(t tablestatus.Status) bool { return t.Table == r.table && t.Warning != "" && t.Warning != text }
 	if !holds {
 		r.retract(text)
-	} else if !slices.ContainsFunc(r.board.List(), isOther) {
+		return
+	}
+	hasOther := false
+	r.board.Update(r.table, func(t *tablestatus.Status) { hasOther = t.Warning != "" && t.Warning != text })
+	if !hasOther {
 		r.Warn(text)
 	}
 }

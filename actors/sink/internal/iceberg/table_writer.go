@@ -4,13 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"time"
 
 	"github.com/apache/iceberg-go"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/catalog"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/datafile"
+	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/maintain"
+	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/snapshot"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/spool"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/upsert"
@@ -18,6 +19,7 @@ import (
 
 // tableWriter writes the files and the snapshots of one table. It is not safe for concurrent use.
 type tableWriter struct {
+	set         *settings
 	writer      writer
 	place       string // see settings.place
 	tables      *tables
@@ -26,7 +28,11 @@ type tableWriter struct {
 	lister      *snapshot.Lister
 	keys        *upsert.View
 	sources     upsert.Sources
-	maintenance *maintenance // nil if it is off
+	maintenance *maintenance                // nil if it is off
+	confirm     func(context.Context) error // see committer.confirmOwner
+	formers     maintain.Search             // see hasFormerFiles
+	// unconverted says that the status has an error of convertFormerFiles from between the commits.
+	unconverted bool
 
 	stagedIn *catalog.Table
 	staged   []string // the locations of files that nothing names yet
@@ -38,7 +44,7 @@ func (w *tableWriter) target(t *catalog.Table) datafile.Target {
 
 // stage writes the files of a part, which no reader sees yet. It returns nil if no record changes the table.
 // After an error, and until the channel has committed, the files can go with unstage.
-func (w *tableWriter) stage(ctx context.Context, b *backlog, p *part) (*pending, error) {
+func (w *tableWriter) stage(ctx, running context.Context, b *backlog, p *part) (*pending, error) {
 	t, err := w.tables.Load(ctx, p.table)
 	if errors.Is(err, catalog.ErrNoTable) || err == nil && t.UUID != p.uuid {
 		return nil, errors.New("it was dropped, so its uncommitted records go into a new one")
@@ -46,10 +52,17 @@ func (w *tableWriter) stage(ctx context.Context, b *backlog, p *part) (*pending,
 		return nil, err
 	}
 	w.checkRollback(t)
+	t, err = w.convertFormerFiles(ctx, running, t)
+	if err == nil {
+		err = checkNotWidened(p.properties, t.Properties)
+	}
+	if err != nil {
+		return nil, err
+	}
 	w.stagedIn, w.staged = t, nil
 	next := &pending{
 		Version: pendingVersion, Table: p.table, UUID: p.uuid, Place: w.place, ID: snapshot.NewID(), After: w.writer.lastCommit(t).id,
-		Records: p.records, OldestMs: p.oldestMs, backlog: b.number, fresh: true,
+		Records: p.records, OldestMs: p.oldestMs, backlog: b.number, fresh: true, widened: t.Properties[rows.WidenedProperty],
 	}
 	contents, err := w.choose(ctx, t, p, next)
 	if err != nil {
@@ -74,6 +87,19 @@ func (w *tableWriter) stage(ctx context.Context, b *backlog, p *part) (*pending,
 		w.staged = append(w.staged, manifest.Location(t))
 	}
 	return next, err
+}
+
+// checkNotWidened fails if rows that were made for a table's earlier properties may have former field ids.
+func checkNotWidened(earlier, current map[string]string) error {
+	if earlier[rows.WidenedProperty] == current[rows.WidenedProperty] {
+		return nil
+	}
+	before, _ := rows.ParseWidened(earlier) // one that is damaged differs
+	now, err := rows.ParseWidened(current)
+	if err == nil && !now.SameColumns(before) {
+		err = errors.New("another writer has widened a column, so the uncommitted records are read again")
+	}
+	return err
 }
 
 // forgetsMoves reports whether a commit of upserts removes a file of t. Its copies may be outdated by now.
@@ -119,9 +145,9 @@ func (w *tableWriter) writeFile(ctx context.Context, t *catalog.Table, to *upser
 	}
 	defer out.Abort()
 	for _, extent := range extents {
-		rows, err := log.Read(extent)
+		data, err := log.Read(extent)
 		if err == nil {
-			err = out.Write(rows)
+			err = out.Write(data)
 		}
 		if err = errors.Join(err, context.Cause(ctx)); err != nil {
 			return nil, err
@@ -143,20 +169,31 @@ func (w *tableWriter) commit(ctx context.Context, t *catalog.Table, p *pending, 
 	var added []iceberg.DataFile
 	var obsolete []string
 	var err error
-	if p.Upsert != nil || !p.fresh {
+	hasWidened := p.widened != t.Properties[rows.WidenedProperty]
+	if p.Upsert != nil || !p.fresh || hasWidened {
 		if added, err = w.stagedFiles(ctx, t, p); err != nil {
 			return err
 		}
 	}
+	if hasWidened {
+		converted, changed, err := maintain.Convert(ctx, t, w.target(t), added)
+		if err != nil {
+			return fmt.Errorf("give the unfinished commit the table's wider columns: %w", err)
+		}
+		if changed {
+			edit.Staged, edit.Add = nil, converted
+		}
+	}
 	if p.Upsert != nil {
+		var deletes []iceberg.DataFile
 		removed, err := w.writer.removed(t)
 		if err == nil {
-			edit.Add, err = w.keys.Deletes(ctx, t, removed, w.target(t), *p.Upsert, added)
+			deletes, err = w.keys.Deletes(ctx, t, removed, w.target(t), *p.Upsert, added)
 		}
 		if err != nil {
 			return err
 		}
-		edit.Operation = operationOf(len(added), len(edit.Add))
+		edit.Add, edit.Operation = append(edit.Add, deletes...), operationOf(len(added), len(deletes))
 		properties[w.writer.removedProperty()], obsolete = p.Upsert.Removed.String(), removed.Without(t, p.Upsert.Removed)
 	}
 	next, err := snapshot.Build(ctx, t, w.writer.namer(t), edit, time.Now())
@@ -186,21 +223,12 @@ func operationOf(dataFiles, deleteFiles int) string {
 func (w *tableWriter) stagedFiles(ctx context.Context, t *catalog.Table, p *pending) ([]iceberg.DataFile, error) {
 	files, err := snapshot.StagedFiles(ctx, t, p.Staged)
 	for i := 0; err == nil && !p.fresh && i < len(files); i++ {
-		err = readLastByte(ctx, t, files[i])
+		err = datafile.CheckExists(ctx, t.Files, files[i])
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read the files of the unfinished commit: %w", err)
 	}
 	return files, nil
-}
-
-func readLastByte(ctx context.Context, t *catalog.Table, f iceberg.DataFile) error {
-	file, err := t.Files.Open(ctx, f.FilePath(), f.FileSizeBytes())
-	if err != nil {
-		return err
-	}
-	_, err = io.ReadFull(io.NewSectionReader(file, f.FileSizeBytes()-1, 1), make([]byte, 1))
-	return errors.Join(err, file.Close())
 }
 
 // discard deletes files that no snapshot has or can get. Maintenance finds those that stay.

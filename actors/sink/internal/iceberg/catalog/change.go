@@ -43,6 +43,17 @@ func (m *Metadata) numbered(s *iceberg.Schema) (_ *iceberg.Schema, isNew bool) {
 	return iceberg.NewSchemaWithIdentifiers(id, s.IdentifierFieldIDs, s.Fields()...), true
 }
 
+// WithSchema returns t as a Change.Schema will leave it, to build a snapshot for the same commit.
+func (t *Table) WithSchema(s *iceberg.Schema) *Table {
+	next := *t
+	s, isNew := t.numbered(s)
+	next.CurrentSchemaID = s.ID
+	if isNew {
+		next.Schemas = append(slices.Clip(t.Schemas), s)
+	}
+	return &next
+}
+
 // members is a JSON object of a request.
 type members = map[string]any
 

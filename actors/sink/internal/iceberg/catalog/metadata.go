@@ -22,9 +22,17 @@ type Metadata struct {
 	Specs              []iceberg.PartitionSpec `json:"partition-specs"`
 	DefaultSpecID      int                     `json:"default-spec-id"`
 	DefaultSortOrderID int                     `json:"default-sort-order-id"` // 0 is unsorted
+	SortOrders         []sortOrder             `json:"sort-orders"`
 	Properties         map[string]string       `json:"properties"`
 	Snapshots          []Snapshot              `json:"snapshots"`
 	Refs               map[string]Ref          `json:"refs"` // has MainBranch unless the table is empty
+}
+
+type sortOrder struct {
+	ID     int `json:"order-id"`
+	Fields []struct {
+		SourceID int `json:"source-id"`
+	} `json:"fields"`
 }
 
 // Snapshot is the state of a table after a commit.
@@ -53,6 +61,18 @@ func (m *Metadata) Schema() *iceberg.Schema {
 		return m.Schemas[i]
 	}
 	return nil
+}
+
+// SortColumns returns the field ids by which the table is sorted.
+func (m *Metadata) SortColumns() (ids []int) {
+	for _, order := range m.SortOrders {
+		for _, field := range order.Fields {
+			if order.ID == m.DefaultSortOrderID {
+				ids = append(ids, field.SourceID)
+			}
+		}
+	}
+	return ids
 }
 
 // Spec returns a partition spec, or nil.

@@ -2,7 +2,9 @@ package datafile
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/apache/iceberg-go"
@@ -28,8 +30,8 @@ func Read(ctx context.Context, files storage.Files, f iceberg.DataFile, as *parq
 			err = fmt.Errorf("read %s: %w", f.FilePath(), err)
 		}
 	}()
-	if !strings.EqualFold(string(f.FileFormat()), string(iceberg.ParquetFile)) {
-		return fmt.Errorf("the format %s is %w", f.FileFormat(), ErrUnsupported)
+	if err := checkFormat(f); err != nil {
+		return err
 	}
 	file, err := files.Open(ctx, f.FilePath(), f.FileSizeBytes())
 	if err != nil {
@@ -44,4 +46,39 @@ func Read(ctx context.Context, files storage.Files, f iceberg.DataFile, as *parq
 		return fmt.Errorf("%w: it has %d rows, and its manifest says %d", ErrDamaged, reader.Rows(), f.Count())
 	}
 	return reader.Read(ctx, wanted, visit)
+}
+
+func checkFormat(f iceberg.DataFile) error {
+	if !strings.EqualFold(string(f.FileFormat()), string(iceberg.ParquetFile)) {
+		return fmt.Errorf("the format %s is %w", f.FileFormat(), ErrUnsupported)
+	}
+	return nil
+}
+
+// StoredIDs returns the field ids of the columns of scalars that a file has.
+func StoredIDs(ctx context.Context, files storage.Files, f iceberg.DataFile) (ids []int, err error) {
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("read %s: %w", f.FilePath(), err)
+		}
+	}()
+	if err := checkFormat(f); err != nil {
+		return nil, err
+	}
+	file, err := files.Open(ctx, f.FilePath(), f.FileSizeBytes())
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = file.Close() }()
+	return parquet.StoredIDs(file, f.FileSizeBytes())
+}
+
+// CheckExists reads the last byte of a file.
+func CheckExists(ctx context.Context, files storage.Files, f iceberg.DataFile) error {
+	file, err := files.Open(ctx, f.FilePath(), f.FileSizeBytes())
+	if err != nil {
+		return err
+	}
+	_, err = io.ReadFull(io.NewSectionReader(file, f.FileSizeBytes()-1, 1), make([]byte, 1))
+	return errors.Join(err, file.Close())
 }

@@ -1,6 +1,7 @@
 // Package maintain keeps an Iceberg table fast and small without another engine. A Rewriter merges small and
 // much-deleted files. A Cleaner expires snapshots, and later deletes the files that nothing needs.
 // Both work in steps between the sink's commits, and lose only time if they are stopped.
+// A Widener rewrites files for a wider column, while the commits wait.
 package maintain
 
 import (

@@ -79,7 +79,7 @@ func (r *Rewriter) choose(ctx context.Context, t *catalog.Table, now time.Time) 
 	if known, more, err := r.readReferences(ctx, t, deletes); !known {
 		return nil, more, err
 	}
-	for _, p := range r.partitions(t, data, deletes) {
+	for _, p := range r.partitions(t, data, deletes, func(f iceberg.DataFile) bool { return r.mayRewrite(t, f) }) {
 		if w := chooseRewrite(p, targetBytes(t), now); w != nil {
 			return w, true, nil
 		}

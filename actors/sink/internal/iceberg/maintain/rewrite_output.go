@@ -29,6 +29,8 @@ type output struct {
 	to        datafile.Target
 	spec      *iceberg.PartitionSpec
 	partition map[int]any
+	// read, unless nil, stands in for datafile.Read.
+	read func(f iceberg.DataFile, wanted func(int64) bool, visit func(int64, []byte) error) error
 
 	reading iceberg.DataFile // after an error, the input that caused it, if one did
 }
@@ -100,12 +102,18 @@ func (o *output) writeData(ctx context.Context, w *rewrite, schema *parquet.Sche
 		}
 		return out.Write(row)
 	}
+	read := o.read
+	if read == nil {
+		read = func(f iceberg.DataFile, wanted func(int64) bool, visit func(int64, []byte) error) error {
+			return datafile.Read(ctx, o.to.Files, f, schema, wanted, visit)
+		}
+	}
 	for _, f := range w.data {
 		gone := deleted[f.FilePath()]
 		if coversAll(gone, f.Count()) {
 			continue
 		}
-		if err := datafile.Read(ctx, o.to.Files, f, schema, func(position int64) bool { return !gone.Has(position) }, copyRow); err != nil {
+		if err := read(f, func(position int64) bool { return !gone.Has(position) }, copyRow); err != nil {
 			o.reading = f
 			return nil, err
 		}

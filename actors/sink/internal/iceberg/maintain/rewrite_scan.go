@@ -79,8 +79,8 @@ func (r *Rewriter) readReferences(ctx context.Context, t *catalog.Table, deletes
 	return true, false, nil
 }
 
-// partitions groups the live files, once readReferences knows them all.
-func (r *Rewriter) partitions(t *catalog.Table, data, deletes []iceberg.DataFile) []*partition {
+// partitions groups the live files, once readReferences knows them all. It keeps the data files that are wanted.
+func (r *Rewriter) partitions(t *catalog.Table, data, deletes []iceberg.DataFile, wanted func(iceberg.DataFile) bool) []*partition {
 	var all []*partition
 	byKey := map[string]*partition{}
 	partitionOf := func(f iceberg.DataFile) *partition {
@@ -107,7 +107,7 @@ func (r *Rewriter) partitions(t *catalog.Table, data, deletes []iceberg.DataFile
 		if added := addedAt(f); added.After(p.changed) {
 			p.changed = added
 		}
-		if r.mayRewrite(t, f) {
+		if wanted(f) {
 			p.data = append(p.data, dataFile{f, rows})
 		}
 	}

@@ -92,7 +92,7 @@ var (
 
 // Row appends the row of record i to dst. batch is what is being delivered, and may hold other topics:
 // plain JSON gets its columns for all of it. An error makes a dead letter and leaves no columns
-// behind, unless schema.Retryable(err) or it is ErrSkip.
+// behind, unless schema.Retryable(err), it is ErrSkip, or it is a *table.Widening: see Widen and Refuse.
 func (m *Maker) Row(dst []byte, batch []record.View, s *record.Slab, i int) (row Row, err error) {
 	if m.layout == nil {
 		return row, errNoTable
@@ -120,7 +120,9 @@ func (m *Maker) Row(dst []byte, batch []record.View, s *record.Slab, i int) (row
 	before := m.state
 	err = m.put(&row, dst, noRecords)
 	// Only a record that lands may bring columns for the rest of its batch, and only if those are sure to land too.
-	if err == nil && e.input == inputJSON && m.layout.version != before.layout.version && !slices.ContainsFunc(m.layout.Schema.Fields(), isRequired) {
+	// One rewrite then does for the whole batch.
+	changes := err == nil && m.layout.version != before.layout.version || err != nil && isWidening(err)
+	if changes && e.input == inputJSON && !slices.ContainsFunc(m.layout.Schema.Fields(), isRequired) {
 		m.undo(before)
 		err = m.put(&row, dst, m.plainRecords(batch))
 	}
@@ -129,6 +131,11 @@ func (m *Maker) Row(dst []byte, batch []record.View, s *record.Slab, i int) (row
 		return Row{}, err
 	}
 	return row, nil
+}
+
+func isWidening(err error) bool {
+	_, widens := errors.AsType[*table.Widening](err)
+	return widens
 }
 
 func isRequired(f iceberg.NestedField) bool { return f.Required }

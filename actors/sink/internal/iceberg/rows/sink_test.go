@@ -4,6 +4,7 @@ package rows
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/apache/iceberg-go"
 
+	"github.com/sluicehq/sluice/actors/sink/internal/table"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -35,6 +37,7 @@ type sink struct {
 	lastID  int
 	spec    iceberg.PartitionSpec
 	mapping string
+	widened Widened
 }
 
 func newSink(t tester, o Options) *sink {
@@ -154,20 +157,45 @@ func (s *sink) row(batch ...message) (Row, error) {
 		}
 	}
 	row, err := s.maker.Row([]byte("before"), []record.View{slab.View()}, slab, 0)
+	for w, widens := errors.AsType[*table.Widening](err); widens; w, widens = errors.AsType[*table.Widening](err) {
+		s.widen(w)
+		row, err = s.maker.Row([]byte("before"), []record.View{slab.View()}, slab, 0)
+	}
 	if row.Layout != nil && (row.Layout.Schema != s.schema || row.Layout.Mapping != s.mapping) {
 		s.commit(row.Layout)
 	}
 	return row, err
 }
 
+// widen commits what a rewrite would. Only the columns with new ids, and merged ones, may break Iceberg's rules.
+func (s *sink) widen(w *table.Widening) {
+	s.Helper()
+	wider, err := s.maker.Widen(w, s.widened)
+	s.must(err)
+	if wider.Schema.Equals(s.schema) && wider.Mapping == s.mapping {
+		s.Fatalf("%v changes nothing in %s", w, s.schema)
+	}
+	s.widened = wider.Widened
+	retired := s.widened.Retired(wider.Schema)
+	s.must(checkEvolution(s.schema, wider.Schema, s.lastID, retired))
+	_, err = s.widened.Conversion(wider.Schema.Fields(), scalarIDs(s.schema.Fields()))
+	s.must(err)
+	s.store(wider.Schema, wider.Mapping)
+}
+
 func (s *sink) commit(l *Layout) {
 	s.Helper()
-	s.must(checkEvolution(s.schema, l.Schema, s.lastID))
-	text, err := json.Marshal(l.Schema)
+	s.must(checkEvolution(s.schema, l.Schema, s.lastID, nil))
+	s.store(l.Schema, l.Mapping)
+}
+
+func (s *sink) store(schema *iceberg.Schema, mapping string) {
+	s.Helper()
+	text, err := json.Marshal(schema)
 	s.must(err)
 	s.schema = new(iceberg.Schema)
 	s.must(json.Unmarshal(text, s.schema))
-	s.lastID, s.mapping = max(s.lastID, s.schema.HighestFieldID()), l.Mapping
+	s.lastID, s.mapping = max(s.lastID, s.schema.HighestFieldID()), mapping
 	s.must(s.use())
 
 	// Another node must find nothing to change.
@@ -179,13 +207,16 @@ func (s *sink) commit(l *Layout) {
 	}
 }
 
-func checkEvolution(old, next *iceberg.Schema, lastID int) error {
+func checkEvolution(old, next *iceberg.Schema, lastID int, retired []int) error {
 	before, _ := iceberg.IndexByID(old)
 	after, _ := iceberg.IndexByID(next)
 	if _, err := iceberg.IndexByName(next); err != nil || !slices.Equal(old.IdentifierFieldIDs, next.IdentifierFieldIDs) {
 		return fmt.Errorf("%s has lost its identifiers, or: %w", next, err)
 	}
 	for id, was := range before {
+		if slices.Contains(retired, id) {
+			continue
+		}
 		is := after[id]
 		wasPath, _ := old.FindColumnName(id)
 		if path, _ := next.FindColumnName(id); path != wasPath || is.Required != was.Required || is.Doc != was.Doc || !isPromotion(was.Type, is.Type) {

@@ -28,6 +28,7 @@ type listed struct {
 	location   string
 	rows, size int64
 	snapshotID int64
+	sequence   int64
 }
 
 // shared is a file without a location, which stands for all of a manifest with its partition, content and format.
@@ -47,6 +48,17 @@ func AddedBy(f iceberg.DataFile) int64 {
 		return f.snapshotID
 	}
 	return 0
+}
+
+// SequenceNumber returns that of the snapshot that added a file from a Lister.
+func SequenceNumber(f iceberg.DataFile) int64 { return f.(*listed).sequence }
+
+// sequenceOf falls back on the data sequence number, which a compaction may have taken from its inputs.
+func sequenceOf(entry iceberg.ManifestEntry) int64 {
+	if number := entry.FileSequenceNum(); number != nil {
+		return *number
+	}
+	return entry.SequenceNum()
 }
 
 // Live returns the files of t's head. They have only their location, content, format, spec, partition,
@@ -108,7 +120,7 @@ func (l *Lister) files(ctx context.Context, t *catalog.Table, m iceberg.Manifest
 			}
 			all[key] = &shared{blank.Build(), key.partitionKey}
 		}
-		files = append(files, listed{all[key], f.FilePath(), f.Count(), f.FileSizeBytes(), entry.SnapshotID()})
+		files = append(files, listed{all[key], f.FilePath(), f.Count(), f.FileSizeBytes(), entry.SnapshotID(), sequenceOf(entry)})
 		return nil
 	})
 	return files, err

@@ -90,6 +90,11 @@ func (c *Changes) readMoves(ctx context.Context, t *catalog.Table, file movesFil
 		return err
 	}
 	defer func() { _ = text.Close() }()
+	widened, err := rows.ParseWidened(t.Properties)
+	if err != nil {
+		return err
+	}
+	var follower *rows.Follower
 	var target *Target
 	for lines := json.NewDecoder(text); ; {
 		var s storedMove
@@ -98,14 +103,17 @@ func (c *Changes) readMoves(ctx context.Context, t *catalog.Table, file movesFil
 			return nil
 		}
 		if err == nil && s.Columns != nil {
-			target = new(Target)
-			target.Layout, err = rows.ParseColumns(s.Columns)
+			follower, err = widened.Follow(s.Columns, t.Schema())
 		}
 		if err != nil {
 			return err
 		}
-		if s.Row != nil && target != nil {
-			s.old = &change{order: s.Order, row: c.log.Append(s.Row), target: target, move: s.Awaits, unchanged: s.Awaits != nil}
+		if s.Row != nil && follower != nil {
+			row, layout := follower.Row(s.Row)
+			if target == nil || target.Layout != layout {
+				target = &Target{Layout: layout}
+			}
+			s.old = &change{order: s.Order, row: c.log.Append(row), target: target, move: s.Awaits, unchanged: s.Awaits != nil}
 		}
 		c.moves[s.move] = new(s.halves)
 		for _, key := range s.Waiting {
