@@ -16,6 +16,7 @@ const (
 	forFind         form = iota // package regexp, the match's end does not matter
 	forFull                     // package regexp, anchored at both ends
 	forGroups                   // machine
+	forLooks                    // machine, with look-around as named groups
 	forBacktracking             // regexp2
 )
 
@@ -156,7 +157,7 @@ func (t *translator) dollar() {
 		t.emit(`(?m:$)`)
 	case t.form == forFull:
 		t.emit(`\z`)
-	case t.form == forGroups:
+	case t.form == forGroups || t.form == forLooks:
 		t.emit(`(?m:$)`) // machine knows what it means
 	case t.form == forFind:
 		t.emit(`(?:(?:\r\n|[` + t.lines() + `])?\z)`)
@@ -205,7 +206,9 @@ func (t *translator) group() error {
 	default:
 		return t.inlineFlags()
 	}
-	if strings.HasPrefix(opening, "(?") && opening != "(?:" && t.form != forBacktracking {
+	if name, isLook := lookNames[opening]; isLook && t.form == forLooks {
+		opening = "(?P<" + name + ">"
+	} else if strings.HasPrefix(opening, "(?") && opening != "(?:" && t.form != forBacktracking {
 		return errNotLinear
 	}
 	t.at += used

@@ -21,6 +21,9 @@ type machine struct {
 	touched  []uint32 // the words of visited that are not
 	stack    []job
 	caps     []int
+
+	looks      []look // see lookShift
+	allLetters bool   // \b is not only for ASCII
 }
 
 // job is a state still to be tried; with pc < 0 it sets group -pc-1 back to pos.
@@ -135,7 +138,11 @@ func (v *machine) follow(b []byte, at, width, pc, pos int) int {
 				v.caps[in.Arg] = pos
 			}
 		case syntax.InstEmptyWidth:
-			if !v.holds(syntax.EmptyOp(in.Arg), b, pos) {
+			if n := in.Arg >> lookShift; n > 0 {
+				if !v.looks[n-1].holds(b, pos) {
+					return -1
+				}
+			} else if !v.holds(syntax.EmptyOp(in.Arg), b, pos) {
 				return -1
 			}
 		case syntax.InstNop:
@@ -199,6 +206,9 @@ func (v *machine) holds(op syntax.EmptyOp, b []byte, pos int) bool {
 		return true
 	}
 	boundary := (pos > 0 && isWord(b[pos-1])) != (pos < len(b) && isWord(b[pos]))
+	if v.allLetters && (pos > 0 && b[pos-1] >= utf8.RuneSelf || pos < len(b) && b[pos] >= utf8.RuneSelf) {
+		boundary = isWordRune(utf8.DecodeLastRune(b[:pos])) != isWordRune(utf8.DecodeRune(b[pos:]))
+	}
 	return boundary == (op&syntax.EmptyWordBoundary != 0)
 }
 

@@ -22,6 +22,7 @@ func newParse(s topologies.Settings, env Env) (Interceptor, error) {
 	return lineparse.New(s, lineparse.Env{
 		DeadLetters: env.DeadLetters, Unmatched: env.Malformed, FromFiles: env.fromFiles, Now: env.Faults.Now, Log: env.Log,
 		Regex: func(pattern string) (lineparse.Matcher, error) { return CompileJava(pattern) },
+		Grok:  compileGrok,
 	})
 }
 

@@ -1,11 +1,12 @@
 package interceptor_test
 
 import (
+	"encoding/json"
+	"strings"
 	"testing"
 
-	"github.com/elastic/go-grok/patterns"
-
 	"github.com/sluicehq/sluice/actors/source/interceptor"
+	"github.com/sluicehq/sluice/actors/source/interceptor/internal/grokpatterns"
 	"github.com/sluicehq/sluice/e2e/tier"
 )
 
@@ -35,17 +36,67 @@ func TestParseReadsGrok(t *testing.T) {
 	}
 }
 
+// These are differences that TestGrokAgreesWithLogstash has found. An empty match is none.
+func TestStandardGrokPatternsMatchWhatLogstashsDo(t *testing.T) {
+	for _, c := range []struct{ name, line, match string }{
+		{"IP", "host_10.0.0.1_a", "10.0.0.1"},
+		{"IPV4", "10.0.0.256", ""},
+		{"BASE16FLOAT", "x.8 y", ".8"},
+		{"QUOTEDSTRING", "a `b` c", "`b`"},
+		{"QUOTEDSTRING", `\"a "b"`, `"b"`},
+		{"WORD", "José Ortiz", "Ortiz"},
+		{"UNIXPATH", "/tmp/é€", "/tmp/é"},
+		{"URI", "file:///etc/hosts", "file:///etc/hosts"},
+		{"EMAILADDRESS", "to:a`b@example.com", "a`b@example.com"},
+		{"MONTH", "5. Mai", "Mai"},
+		{"MONTH", "5 oct", "oct"},
+		{"DAY", "xMon1", "Mon"},
+		{"TIME", "at 10:00", ""},
+		{"TIME", "10:00:001", ""},
+		{"TZ", "CET", ""},
+		{"LOGLEVEL", "WAR", "WAR"},
+		{"LOGLEVEL", "iNFO", ""},
+		{"RUUID", strings.Repeat("z", 32), ""},
+		{"MONGO_QUERY", "{ a: { b: 1 } } ntoreturn:0", "{ a: { b: 1 } }"},
+		{"EXIM_REMOTE_HOST", "H=mx.example [10.0.0.1]", "H=mx.example [10.0.0.1]"},
+		{"CLOUDFRONT_EDGE_LOCATION", "LAX50-C1", "LAX50-C1"},
+		{"NAGIOSLOGLINE", "[1709632800] HOST ALERT: web;DOWN;SOFT;1;no ping", "[1709632800] HOST ALERT: web;DOWN;SOFT;1;no ping"},
+		{"BACULA_LOG", "05-Mar 10:00 dir JobId 7: End auto prune.", "05-Mar 10:00 dir JobId 7: End auto prune."},
+		{"ZEEK_FILES_TX_HOSTS", "10.0.0.1", "10.0.0.1"},
+	} {
+		in, _ := newRejecting(t, "parse", "format", "grok", "pattern", "%{"+c.name+":found}", "types.found", "string")
+		var got struct{ Found string }
+		if body := parsed(t, in, c.line); json.Unmarshal([]byte(body), &got) != nil || got.Found != c.match {
+			t.Errorf("%s in %q: got %s, want %q", c.name, c.line, body, c.match)
+		}
+	}
+	checkParsed(t, []string{"format", "grok", "pattern", `.*%{NUMBER:n:float}%{GREEDYDATA:unit}`}, "took -12.25ms", `{"n":-12.25,"unit":"ms"}`)
+	checkParsed(t, []string{"format", "grok", "pattern", `%{NUMBER:n}\.%{INT:m}`}, "1.5", "the pattern does not match")
+	checkParsed(t, []string{"format", "grok", "pattern", `%{RCONTROLLER}`}, "A#b", `{"rails":{"controller":{"class":"A","action":"b"}}}`)
+}
+
+// A backtracking engine would give up on this line.
+func TestGrokStaysLinearWithLookAroundOfAFixedLength(t *testing.T) {
+	checkParsed(t, []string{"format", "grok", "pattern", `(?:%{NUMBER}|[\d ])*(?<=1 )(?<unit>m)(?!s)`},
+		strings.Repeat("1 ", 100)+"ms", "the pattern does not match", "1 m", `{"unit":"m"}`)
+	checkParsed(t, []string{"format", "grok", "pattern", `%{IP:ip}(?= +x)%{GREEDYDATA}`}, "10.0.0.1  x", `{"ip":"10.0.0.1"}`)
+}
+
+func TestGrokReadsALineThatIsTooLongForTheMachine(t *testing.T) {
+	tier.Medium(t)
+	message := strings.Repeat("at a.B.c\t", 50_000)
+	in, _ := newRejecting(t, "parse", "format", "grok", "pattern", "%{IP:ip} %{GREEDYDATA:message}")
+	var got struct{ IP, Message string }
+	if err := json.Unmarshal([]byte(parsed(t, in, "10.0.0.1 "+message)), &got); err != nil || got.IP != "10.0.0.1" || got.Message != message {
+		t.Errorf("got %q and a message of %d bytes: %v", got.IP, len(got.Message), err)
+	}
+}
+
 func TestEveryStandardGrokPatternCompiles(t *testing.T) {
 	tier.Medium(t)
-	for _, set := range []map[string]string{
-		patterns.Default, patterns.AWS, patterns.Bind9, patterns.Bro, patterns.Exim, patterns.Firewalls, patterns.HAProxy,
-		patterns.Httpd, patterns.Java, patterns.Junos, patterns.Maven, patterns.MCollective, patterns.MongoDB,
-		patterns.PostgreSQL, patterns.Rails, patterns.Redis, patterns.Ruby, patterns.Squid, patterns.Syslog,
-	} {
-		for name := range set {
-			if _, err := interceptor.Chain(settingsOf("parse", "format", "grok", "pattern", "%{"+name+":all}"), interceptor.Env{}); err != nil {
-				t.Errorf("%s: %v", name, err)
-			}
+	for name := range grokpatterns.Standard() {
+		if _, err := interceptor.Chain(settingsOf("parse", "format", "grok", "pattern", "%{"+name+":all}"), interceptor.Env{}); err != nil {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/sluicehq/sluice/actors/source/interceptor/internal/grokpatterns"
 )
 
 const (
@@ -168,7 +170,7 @@ func (x *expander) reference(property, rest string, standard bool) (piece string
 		}
 		piece = x.open(fieldName, typ)
 	}
-	definition, isStandard := standardPatterns()[name]
+	definition, isStandard := grokpatterns.Standard()[name]
 	if own := "definitions." + name; x.config.Has(own) {
 		property, definition, isStandard = own, x.config.String(own), false
 	} else if !isStandard {

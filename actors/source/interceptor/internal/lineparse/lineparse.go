@@ -60,6 +60,8 @@ type Env struct {
 	Now   func() time.Time
 	Log   *slog.Logger
 	Regex func(pattern string) (Matcher, error)
+	// Grok is Regex for the format grok.
+	Grok func(pattern string) (Matcher, error)
 }
 
 // Interceptor replaces each body with its fields.

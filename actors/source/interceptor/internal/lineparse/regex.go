@@ -44,6 +44,7 @@ func newRegex(c *config) format {
 }
 
 func newGrok(c *config) format {
+	c.env.Regex = c.env.Grok
 	return newSearch(c, newExpander(c, true), "%{LOGLEVEL:level} %{GREEDYDATA:message}")
 }
 
