@@ -51,6 +51,8 @@ type hdfs struct {
 	orphans sync.WaitGroup
 	stop    context.CancelFunc
 	warned  bool
+
+	cannotWiden bool // as Verify has found
 }
 
 // bucket is one folder and file prefix.

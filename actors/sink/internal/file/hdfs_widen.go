@@ -280,7 +280,6 @@ func (w *widener) enqueue(job *widening) {
 	w.known[job.Table].settle(job.Changes)
 	w.since = time.Now()
 	w.endGeneration()
-	w.generation.due = true
 	w.files.withholdNew(true)
 }
 

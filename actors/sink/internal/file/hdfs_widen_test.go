@@ -1,8 +1,10 @@
 package file_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"maps"
@@ -20,6 +22,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/file/local"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/published"
 	"github.com/sluicehq/sluice/actors/sink/internal/refusal"
+	"github.com/sluicehq/sluice/actors/sink/internal/widen"
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -297,6 +300,10 @@ func TestTheTableWaitsForPermissionAndForADamagedFileToGo(t *testing.T) {
 			}
 		}
 		expect("let the sink list, read and replace")
+		l.must(l.sink.(api.Verifier).Verify(t.Context()))
+		if checked, _ := l.sink.(api.PartialVerifier).Verified(); !strings.Contains(checked, "may not list or read the lake") {
+			t.Errorf("validate --connect says %q", checked)
+		}
 		l.deny.Store(false)
 		damaged := filepath.Join(l.dir, "FlumeData-01234567.1700000000000-abcdefgh.parquet")
 		l.must(os.WriteFile(damaged, []byte("PAR1 and no more than that"), 0o644))
@@ -400,5 +407,60 @@ func TestARewriteIsFinishedAlsoIfItsStateIsLost(t *testing.T) {
 		l.start()
 		l.publish(`{"n":0.5}`)
 		l.expect("*.parquet", "double: 0.5 1 2")
+	})
+}
+
+// connect is a record of Kafka Connect with the field n, and perhaps another.
+func connect(headers, topic, typ, n, other string) string {
+	fields, payload := fmt.Sprintf(`{"field":"n","type":%q}`, typ), `"n":`+n
+	if other != "" {
+		fields, payload = fields+fmt.Sprintf(`,{"field":%q,"type":"int32"}`, other), payload+fmt.Sprintf(`,%q:0`, other)
+	}
+	return fmt.Sprintf(`%s topic=%s {"schema":{"type":"struct","fields":[%s]},"payload":{%s}}`, headers, topic, fields, payload)
+}
+
+func TestWithoutItsTopicInThePathATablesFilesAreToldByTheirColumnsAndTheirDirectory(t *testing.T) {
+	inLake(t, map[string]string{"hdfs.path": "%{dir}", "serializer.input": "connect"}, func(t *testing.T, l *testLake) {
+		l.publish(connect("dir=a", "Order", "int64", "1", "x"), connect("dir=b", "Order", "int64", "2", "x"), connect("dir=c", "Refund", "int64", "3", "y"),
+			connect("dir=d", "Visit", "int64", "4", "z"), connect("dir=e", "Twin", "int64", "5", "z"))
+		l.publish(connect("dir=a", "Order", "string", `"s"`, "x"), connect("dir=d", "Visit", "string", `"t"`, "z"))
+		l.expect("[ab]/*", "text: 1 2 s")
+		l.expect("d/*", "text: 4 t")
+		l.expect("[ce]/*", "long: 3 5")
+	})
+}
+
+func TestAPromotionIsRewrittenUnlessTheLakeIsTooLarge(t *testing.T) {
+	for limit, want := range map[string]string{"1000000": "long: 1 2 3", "0": "int long: 1 2 3"} {
+		inLake(t, map[string]string{"serializer.input": "connect", "serializer.maxRewriteBytes": limit}, func(t *testing.T, l *testLake) {
+			l.publish(connect("", "Order", "int32", "1", ""))
+			l.publish(connect("", "Order", "int64", "2", ""))
+			l.kill()
+			l.settings["serializer.maxRewriteBytes"] = "1000000" // a start alone rewrites nothing for it
+			l.start()
+			l.publish(connect("", "Order", "int64", "3", ""))
+			l.expect("*", want)
+		})
+	}
+}
+
+func TestASecondColumnShowsInHealthUntilItIsMerged(t *testing.T) {
+	inLake(t, nil, func(t *testing.T, l *testLake) {
+		l.publish(`{"n":1}`)
+		l.publish(`{"n_2":0.5}`)
+		l.kill()
+		for key, value := range l.state { // as an earlier release has left it
+			l.state[key] = bytes.ReplaceAll(value, []byte(`"field":"n_2"`), []byte(`"field":"n"`))
+		}
+		l.start()
+		l.expectHealth("run sluice table merge  k1 n_2")
+		deliver(t, l.sink, `{"n":2}`) // its file stays open
+		l.commit(t, l.sink)
+		merged, err := l.sink.(widen.Merger).Merge(t.Context(), "n_2", func(int64, int64) {})
+		if want := (widen.Merged{Files: 3, Values: 1}); err != nil || merged != want {
+			t.Errorf("merged %+v, %v; want %+v", merged, err, want)
+		}
+		l.expect("*", "double: 0.5 1 2")
+		l.expectHealth("")
 	})
 }

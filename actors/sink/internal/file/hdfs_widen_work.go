@@ -172,4 +172,10 @@ func (o *rewriteOwner) Confirm() error {
 	return nil
 }
 
-func (o *rewriteOwner) Replaced(size, moved int64) { o.status.replaced(size, moved) }
+// Replaced also ends the failure of an earlier attempt, so that deliveries wait for this one.
+func (o *rewriteOwner) Replaced(size, moved int64) {
+	o.status.replaced(size, moved)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.failure = nil
+}

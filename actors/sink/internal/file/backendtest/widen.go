@@ -23,6 +23,7 @@ import (
 
 // Parquet's physical types.
 const (
+	parquetInt    = 1
 	parquetLong   = 2
 	parquetDouble = 5
 )
@@ -95,6 +96,10 @@ func Values(t *testing.T, files [][]byte, name string) (values, types []string) 
 		}
 		typ, text := "text", func(value string) string { return value }
 		switch column.Type {
+		case parquetInt:
+			typ, text = "int", func(value string) string {
+				return strconv.Itoa(int(int32(binary.LittleEndian.Uint32([]byte(value)))))
+			}
 		case parquetLong:
 			typ, text = "long", func(value string) string {
 				return strconv.FormatInt(int64(binary.LittleEndian.Uint64([]byte(value))), 10)
