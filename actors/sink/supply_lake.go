@@ -56,8 +56,8 @@ func (c checkpoints) Compacted(ctx context.Context, topic string) (bool, error) 
 	return c.session.Compacted(ctx, topic)
 }
 
-func (c checkpoints) Sample(ctx context.Context, topic string, each func(*record.Slab, int)) error {
-	return c.session.Sample(ctx, topic, each)
+func (c checkpoints) Sample(ctx context.Context, topic string, places int, each func(*record.Slab, int)) error {
+	return c.session.Sample(ctx, topic, places, each)
 }
 
 func (c checkpoints) Run() context.Context { return c.run }

@@ -65,7 +65,8 @@ type Topics interface {
 	// Compacted reports whether a topic keeps only the latest record of each key.
 	Compacted(ctx context.Context, topic string) (bool, error)
 	// Sample gives each the last records of every partition of a topic, with the limits of Recent.
-	Sample(ctx context.Context, topic string, each func(s *record.Slab, i int)) error
+	// With more places than one, it also gives as many before further offsets, evenly spaced.
+	Sample(ctx context.Context, topic string, places int, each func(s *record.Slab, i int)) error
 	// Run ends with the sink's run, before its last commit.
 	Run() context.Context
 }

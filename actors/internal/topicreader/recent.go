@@ -30,11 +30,11 @@ func (s *Session) Recent(ctx context.Context, each func(s *record.Slab, i int)) 
 	if !delivered {
 		return false, nil
 	}
-	return true, s.visitBefore(ctx, s.progress.position(func(o *offsets) int64 { return o.committed }), each)
+	return true, s.visitBefore(ctx, s.progress.position(func(o *offsets) int64 { return o.committed }), 1, each)
 }
 
 // Sample is for checkpoint.Topics.
-func (s *Session) Sample(ctx context.Context, topic string, each func(s *record.Slab, i int)) error {
+func (s *Session) Sample(ctx context.Context, topic string, places int, each func(s *record.Slab, i int)) error {
 	listing, cancel := context.WithTimeoutCause(ctx, requestTimeout, errTimeout)
 	defer cancel()
 	listed, err := kadm.NewClient(s.client).ListCommittedOffsets(listing, topic)
@@ -47,11 +47,11 @@ func (s *Session) Sample(ctx context.Context, topic string, each func(s *record.
 			ends[slot] = end.Offset
 		}
 	}
-	return s.visitBefore(ctx, ends, each)
+	return s.visitBefore(ctx, ends, places, each)
 }
 
-// visitBefore gives each the last records before a position, newest first.
-func (s *Session) visitBefore(ctx context.Context, ends Position, each func(s *record.Slab, i int)) error {
+// visitBefore gives each the last records before a position, and before places-1 earlier ones, newest first.
+func (s *Session) visitBefore(ctx context.Context, ends Position, places int, each func(s *record.Slab, i int)) error {
 	client, err := s.reader.scanner()
 	if err != nil {
 		return err
@@ -72,20 +72,27 @@ func (s *Session) visitBefore(ctx context.Context, ends Position, each func(s *r
 			continue
 		}
 		log := partitionLog{from, client.Broker(int(topics[from.topic].Partitions[from.partition].Leader))}
-		records, err := log.last(ctx, start.Offset, ends[slot])
-		if err != nil {
-			return fmt.Errorf("read the last records of partition %d of topic %s: %w", from.partition, from.topic, err)
-		}
-		for _, r := range slices.Backward(records) {
-			slab := record.NewSlab(len(r.Key) + len(r.Value) + headerBytes)
-			slab.SetTime(time.Now().UnixMilli())
-			slab.SetCommon("topic", []byte(from.topic))
-			addEvent(slab, r, &s.reader.cfg, s.reader.cfg.Fields.Needs())
-			each(slab, 0)
-			slab.Release()
+		step := max(recentMax, (ends[slot]-start.Offset)/int64(places)+1)
+		for end := ends[slot]; end > start.Offset; end -= step {
+			records, err := log.last(ctx, max(start.Offset, end-step), end)
+			if err != nil {
+				return fmt.Errorf("read the last records of partition %d of topic %s: %w", from.partition, from.topic, err)
+			}
+			s.visitBackward(records, each)
 		}
 	}
 	return nil
+}
+
+func (s *Session) visitBackward(records []*kgo.Record, each func(s *record.Slab, i int)) {
+	for _, r := range slices.Backward(records) {
+		slab := record.NewSlab(len(r.Key) + len(r.Value) + headerBytes)
+		slab.SetTime(time.Now().UnixMilli())
+		slab.SetCommon("topic", []byte(r.Topic))
+		addEvent(slab, r, &s.reader.cfg, s.reader.cfg.Fields.Needs())
+		each(slab, 0)
+		slab.Release()
+	}
 }
 
 // scanner returns a client for a partitionLog, which passes over broken batches.

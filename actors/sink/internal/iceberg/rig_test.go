@@ -91,7 +91,7 @@ func (s *session) Topics() []string                                { return s.ri
 func (s *session) Compacted(context.Context, string) (bool, error) { return s.rig.compacted, nil }
 func (s *session) Run() context.Context                            { return s.run }
 
-func (s *session) Sample(_ context.Context, topic string, each func(*record.Slab, int)) error {
+func (s *session) Sample(_ context.Context, topic string, _ int, each func(*record.Slab, int)) error {
 	for _, e := range slices.Backward(s.rig.events) {
 		if e.topic == topic {
 			each(batchOf([]event{e}).Views[0].Slab, 0)

@@ -142,7 +142,7 @@ func (r *router) newIntakeBySample(ctx context.Context, name string, t *catalog.
 		return nil, rows.ErrSkip
 	}
 	r.sampled[topic], err = true, rows.ErrSkip
-	readErr := r.topics.Sample(ctx, topic, func(s *record.Slab, i int) {
+	readErr := r.topics.Sample(ctx, topic, 1, func(s *record.Slab, i int) {
 		if !errors.Is(err, rows.ErrSkip) {
 			return
 		}

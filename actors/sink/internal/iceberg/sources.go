@@ -13,7 +13,10 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// topicSources is an upsert.Sources that goes by the names and the last records of a table's topics.
+// sourcePlaces is at how many places of each partition the records are searched for another source table.
+const sourcePlaces = 100
+
+// topicSources is an upsert.Sources that goes by the names and a sample of a table's topics.
 type topicSources struct {
 	set    *settings
 	topics checkpoint.Topics
@@ -32,7 +35,7 @@ func (s topicSources) Count(ctx context.Context, t *catalog.Table, source string
 		return upsert.SeveralSources, nil
 	}
 	probe, several := rows.NewProbe(s.set.rows), false
-	err := s.topics.Sample(ctx, topics[0], func(slab *record.Slab, i int) {
+	err := s.topics.Sample(ctx, topics[0], sourcePlaces, func(slab *record.Slab, i int) {
 		several = several || probe.IsOfOtherTable(source, slab, i)
 	})
 	switch {
