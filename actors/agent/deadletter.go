@@ -37,14 +37,8 @@ func (g *Agent) Source(name string) (source.Ref, bool) {
 
 // TopicSink returns a running sink behind a topic channel, for redriving its dead letters, or nil.
 func (g *Agent) TopicSink(name string) *sink.Member {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for _, p := range g.sinks {
-		for _, m := range p.spec.Members {
-			if m.Name == name && !g.halted && m.Channel.Topic() != nil {
-				return m
-			}
-		}
+	if _, m := g.runningSink(name); m != nil && m.Channel.Topic() != nil {
+		return m
 	}
 	return nil
 }

@@ -17,6 +17,10 @@ func (o *outlet) commitAll() {
 	asker := ask.NewAsker(o.d.Tree.System())
 	defer asker.Close()
 	for p := range o.commits {
+		if p.barrier != nil {
+			p.barrier <- o.last
+			continue
+		}
 		if o.failure() != nil {
 			continue // the run ends; it is offered again
 		}

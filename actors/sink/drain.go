@@ -47,6 +47,7 @@ func (d *drain) run(ctx context.Context) (err error) {
 	d.dead = deadletter.New(d.DeadLetterQueue, d.DeadLetters, d.cipher())
 	defer d.drop()
 	defer d.flusher.rest()
+	defer d.acceptMerges()()
 	names := make([]string, len(d.Members))
 	for i, m := range d.Members {
 		names[i] = m.Name
@@ -90,6 +91,7 @@ func (d *drain) run(ctx context.Context) (err error) {
 		if !d.beginTurn(ctx) {
 			break
 		}
+		d.runMerges(ctx)
 		if err := d.turn(ctx, i); err != nil {
 			return err
 		}

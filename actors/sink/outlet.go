@@ -60,6 +60,8 @@ type uncommitted struct {
 	returned int // of dead: see letterSupply.returnsLetters
 	landed   State
 	redriven *redriveBatch // that waits for this commit
+	// barrier, if set, makes this no commit. It gets the outlet's last, once the earlier commits have begun.
+	barrier chan<- chan struct{}
 }
 
 func (p *uncommitted) add(l *channel.Lease) {

@@ -82,6 +82,7 @@ type Member struct {
 	trouble atomic.Pointer[Trouble]
 	watched atomic.Pointer[watched]      // the current sink, if it watches its destination
 	inbox   atomic.Pointer[redriveInbox] // of the latest run behind a topic channel
+	merges  merges
 }
 
 // StateName is the name under which the sink's state and staged files are stored.

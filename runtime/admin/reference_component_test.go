@@ -13,7 +13,7 @@ var _ = describe(map[string]routeDoc{
 	},
 	"GET /api/v1/component": {
 		summary:  "A source, channel or sink on all nodes and hosts that run it. With `node`, only on that one.",
-		query:    "`topology`: its name; `path`: such as `agent/a1/sink/k1`",
+		query:    "`topology`: its name, by default any; `path`: such as `agent/a1/sink/k1`",
 		response: clusterstate.ComponentView{}, errors: "404 it runs nowhere",
 	},
 	"GET /api/v1/component/files": {

@@ -87,7 +87,7 @@ func (s *Server) table() []route {
 		{"GET /debug/pprof/profile", httpauth.Admin, noACL, loopbackOnly(pprof.Profile)},
 		{"GET /debug/pprof/symbol", httpauth.Admin, noACL, loopbackOnly(pprof.Symbol)},
 		{"GET /debug/pprof/trace", httpauth.Admin, noACL, loopbackOnly(pprof.Trace)},
-	}, s.topicRoutes(), s.o.Schemas.routes(), s.groupRoutes(), componentAPI{s}.routes(), s.accessRoutes(), s.fleet().routes(), s.chaos.routes(), tierRoutes(s.o.Tier), linkAPI{s}.routes(), diskAPI{s.node}.routes(), balanceAPI{s}.routes())
+	}, s.topicRoutes(), s.o.Schemas.routes(), s.groupRoutes(), componentAPI{s}.routes(), tableAPI{s}.routes(), s.accessRoutes(), s.fleet().routes(), s.chaos.routes(), tierRoutes(s.o.Tier), linkAPI{s}.routes(), diskAPI{s.node}.routes(), balanceAPI{s}.routes())
 }
 
 func (s *Server) routes() http.Handler {

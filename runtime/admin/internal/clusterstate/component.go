@@ -24,6 +24,7 @@ type ComponentInstance struct {
 }
 
 // Component finds the instances of the component at path: all, or with local only that of the node itself.
+// An empty topology is any.
 func (c *Collector) Component(ctx context.Context, topology, path string, local bool) (view ComponentView, err error) {
 	s, err := c.Snapshot(ctx)
 	if err != nil {
@@ -31,12 +32,12 @@ func (c *Collector) Component(ctx context.Context, topology, path string, local 
 	}
 	for i := range s.Agents {
 		switch a := &s.Agents[i]; {
-		case a.Topology != topology || !strings.HasPrefix(path, "agent/"+a.Name+"/") || local && a.Node != s.Node:
+		case topology != "" && a.Topology != topology || !strings.HasPrefix(path, "agent/"+a.Name+"/") || local && a.Node != s.Node:
 		case a.Hosts == 0:
 			view.add(a, path)
 		default:
 			var instances []fleet.Agent
-			instances, view.Unreachable = c.o.Fleet.Instances(ctx, topology, a.Name)
+			instances, view.Unreachable = c.o.Fleet.Instances(ctx, a.Topology, a.Name)
 			for _, reported := range instances {
 				view.add(hostAgent(reported), path)
 			}

@@ -49,6 +49,7 @@ export interface Get {
   '/api/v1/component': ComponentView;
   '/api/v1/component/files': SourceFiles;
   '/api/v1/component/details': ComponentDetails;
+  '/api/v1/table/merge': TableMerge;
   '/api/v1/users': UserList;
   '/api/v1/acls': ACLList;
   '/api/v1/audit': AuditPage;
@@ -97,6 +98,7 @@ export interface Post {
   '/api/v1/group/delete': { request: Input<Named>; response: { [key: string]: never } };
   '/api/v1/component/pause': { request: Input<PauseRequest>; response: { [key: string]: never } };
   '/api/v1/component/resume': { request: Input<ComponentPath>; response: { [key: string]: never } };
+  '/api/v1/table/merge': { request: Input<TableColumn>; response: TableMerge };
   '/api/v1/user/create': { request: Input<NewUser>; response: { [key: string]: never } };
   '/api/v1/user/password': { request: Input<UserPassword>; response: { [key: string]: never } };
   '/api/v1/user/delete': { request: Input<Named>; response: { [key: string]: never } };
@@ -974,6 +976,32 @@ export interface PauseRequest {
 export interface ComponentPath {
   /** such as `agent/a1/sink/k1` */
   path: string;
+}
+
+export interface TableColumn {
+  /** The agent's name. */
+  agent: string;
+  /** The name of an `iceberg` sink, or of an `hdfs` sink that keeps Parquet tables. */
+  sink: string;
+  /** The column or one of its second columns, with dots within a struct. */
+  column: string;
+}
+
+export interface TableMerge {
+  id: string;
+  column: string;
+  /** `waiting` for the sink to end its batch, `running`, `done` or `failed`. */
+  state: string;
+  error?: string;
+  /** Of the files to rewrite, once that is known. */
+  bytes: number;
+  bytesDone: number;
+  /** How many were rewritten, once it is done. 0 means that there was nothing to merge. */
+  files: number;
+  /** How many moved into the column, once it is done. */
+  values: number;
+  started: string;
+  finished?: string;
 }
 
 export interface UserList {
