@@ -160,6 +160,7 @@ var rewriteCases = []rewriteCase{
 	scalarCase("decimal(5,2)", "19.99", toDouble, "double", "19.99"),
 	scalarCase("timestamp-millis", "-1", widen.Type{Kind: datum.Long, Clock: "timestamp-micros"}, "timestamp-micros", "-1000"),
 	scalarCase(`{"type":"fixed","name":"F","size":2}`, `"/wA="`, widen.Type{Kind: datum.Bytes}, "bytes", `"/wA="`),
+	scalarCase("date", `"2026-01-31"`, widen.Type{Kind: datum.Long, Clock: "timestamp-micros"}, "timestamp-micros", `"2026-01-31T00:00:00Z"`),
 	textCase("long", "20 -9223372036854775807", "20 -9223372036854775807"),
 	textCase("boolean", "true false", "true false"),
 	textCase("double", `20.0 19.99 1e20 1e21 1e-6 1.5e-7 1e-10 0 "NaN" "-Infinity"`, "20 19.99 100000000000000000000 1e+21 0.000001 1.5e-7 1e-10 0 NaN -Infinity"),
@@ -224,6 +225,12 @@ var rewriteCases = []rewriteCase{
 			{"_unknown":"{\"v\":{\"a\":1}}"}
 			{"_unknown":"{no JSON"}`,
 		moved: 2,
+	},
+	{
+		name: "a union's tag goes, and a long fraction stays in _unknown too", changes: []widen.Change{change("v", toDouble)},
+		from: row("v long", "_unknown string"), to: row("v double", "_unknown string"),
+		rows: `{"_unknown":"{\"v\":{\"double\":1.5}}"}` + "\n" + `{"_unknown":"{\"v\":0.1234567890123456789}"}`,
+		want: `{"v":1.5}` + "\n" + `{"v":0.1234567890123456789,"_unknown":"{\"v\":0.1234567890123456789}"}`, moved: 2,
 	},
 	{
 		name: "seconds fill the column", changes: []widen.Change{change("v", toDouble, "v_2", "v_3")},
@@ -333,6 +340,8 @@ func TestAValueThatWouldChangeAsksForAWiderType(t *testing.T) {
 		{"long", "null", "19.99", toLong, toDouble},
 		{"long", "null", "18446744073709551616", toLong, widen.Text},
 		{"long", "null", `"01067"`, toLong, widen.Text},
+		{"double", "null", `"1.10"`, toDouble, widen.Text},
+		{"long", "null", "10.0", toLong, toDouble},
 		{"float", "null", "0.123456789", widen.Type{Kind: datum.Float}, toDouble},
 		{"timestamp-micros", "null", "5", widen.Type{Kind: datum.Long, Clock: "timestamp-micros"}, widen.Text},
 		{"string", `"A-1"`, "", toDouble, widen.Text},

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
+	"github.com/sluicehq/sluice/internal/encoding/jsonscan"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 
@@ -50,12 +51,11 @@ func (s *scalar) conversion() datum.Conversion {
 		return s.toText
 	case isInteger && to.Kind == datum.Double:
 		return integerToDouble
-	case from.Kind == datum.Float && to.Kind == datum.Double: // by its bits, as readers promote it
-		return datum.ConversionOf(from, to)
-	case (isInteger || from.IsDecimal()) && to.IsDecimal():
-		return datum.ConversionOf(from, to)
-	case from.Clock != nil && to.Clock != nil && datum.ConversionOf(from, to) != nil:
-		return datum.ConversionOf(from, to)
+	}
+	// datum would also take a boolean for 1, a time for its count, and a text for its bytes.
+	alike := from.JSONKind() == to.JSONKind() && (from.Clock == nil) == (to.Clock == nil) && from.Kind != datum.String
+	if convert := datum.ConversionOf(from, to); alike && convert != nil {
+		return convert
 	}
 	return s.throughJSON
 }
@@ -73,7 +73,7 @@ func integerToDouble(dst []byte, v datum.Value, _ *datum.Type) ([]byte, datum.Fi
 	return binary.LittleEndian.AppendUint64(dst, math.Float64bits(float64(n))), datum.Exact
 }
 
-// throughJSON takes a value for what it prints as: the float 0.1 is the decimal 0.1.
+// throughJSON takes a value for what it prints as.
 func (s *scalar) throughJSON(dst []byte, v datum.Value, to *datum.Type) ([]byte, datum.Fit) {
 	return s.fromJSON(dst, s.printed(v), to)
 }
@@ -114,17 +114,35 @@ func (s *scalar) append(dst, data []byte) ([]byte, error) {
 
 func (s *scalar) appendNull(dst []byte) ([]byte, error) {
 	e := s.converter.unknown.find(s.change)
-	if e == nil || e.value[0] == 'n' || (e.value[0] == '{' || e.value[0] == '[') && s.to.Kind != datum.JSON {
+	if e == nil || e.value[0] == 'n' || !isScalar(s.valueOf(e)) && s.to.Kind != datum.JSON {
 		return append(dst, datum.NullBranch), nil
 	}
 	return s.appendUnknown(append(dst, datum.ValueBranch), e, true)
 }
 
+// valueOf removes the tag of a union whose branches look alike, as in {"double": 1.5}.
+func (s *scalar) valueOf(e *entry) []byte {
+	if e.value[0] != '{' || s.to.Kind == datum.JSON {
+		return e.value
+	}
+	members := jsonscan.Open(e.value)
+	switch string(members.Next()) {
+	case `"int"`, `"long"`, `"float"`, `"double"`, `"string"`:
+		if value := members.Next(); isScalar(value) && members.Next() == nil {
+			return value
+		}
+	}
+	return e.value
+}
+
+func isScalar(value []byte) bool { return value[0] != '{' && value[0] != '[' && value[0] != 'n' }
+
 // appendUnknown appends a value of _unknown. One that is rounded stays there too, as a new one would.
 func (s *scalar) appendUnknown(dst []byte, e *entry, wasNull bool) ([]byte, error) {
-	out, fit := s.fromJSON(dst, e.value, s.to)
+	value := s.valueOf(e)
+	out, fit := s.fromJSON(dst, value, s.to)
 	if fit == datum.NoFit {
-		return dst, s.inexact(e.value)
+		return dst, s.inexact(value)
 	}
 	if fit == datum.Exact {
 		s.converter.unknown.remove(e)
@@ -137,6 +155,9 @@ func (s *scalar) appendUnknown(dst []byte, e *entry, wasNull bool) ([]byte, erro
 
 // isRounded reports whether v stands for a value of _unknown. Another value there is that of a repeated member.
 func (s *scalar) isRounded(v datum.Value, exact []byte) bool {
+	if v.Type.Kind == datum.String { // no type holds more of it, and _unknown may say that it is base64
+		return false
+	}
 	if v.Type.IsDecimal() {
 		if len(exact) > datum.MaxDigits || bytes.ContainsAny(exact, "eE") { // which could ask for gigabytes
 			return false
@@ -152,11 +173,8 @@ func (s *scalar) isRounded(v datum.Value, exact []byte) bool {
 // fromJSON appends a value as the table would take it from a new record.
 func (s *scalar) fromJSON(dst, value []byte, to *datum.Type) ([]byte, datum.Fit) {
 	out, err := s.encoder.Append(dst, datum.Value{Type: to, Data: value, IsJSON: true})
-	number := bytes.Trim(value, `"`)
 	switch {
-	case err != nil:
-		return dst, datum.NoFit
-	case to.Kind == datum.Double && isLargeInteger(number), to.Kind == datum.Float && !isFloat(number):
+	case err != nil, !datum.HoldsLoosely(to, value), to.Kind == datum.Float && !isFloat(bytes.Trim(value, `"`)):
 		return dst, datum.NoFit
 	case s.encoder.Unmapped.Len() > 0:
 		return out, datum.Rounded
@@ -167,14 +185,6 @@ func (s *scalar) fromJSON(dst, value []byte, to *datum.Type) ([]byte, datum.Fit)
 func isNumber(value []byte) bool {
 	digits := bytes.TrimPrefix(value, []byte("-"))
 	return len(digits) > 0 && '0' <= digits[0] && digits[0] <= '9'
-}
-
-func isLargeInteger(value []byte) bool {
-	if !isNumber(value) || bytes.ContainsAny(value, ".eE") {
-		return false
-	}
-	n, err := strconv.ParseInt(string(value), 10, 64)
-	return err != nil || n < -maxExactInteger || n > maxExactInteger
 }
 
 // isFloat reports whether a float prints as the number.
