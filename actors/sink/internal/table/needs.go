@@ -122,6 +122,7 @@ func (s *Set) widenInPlace(table string, needs []need) error {
 func (s *Set) changeOf(t *table, n need) widen.Change {
 	path := t.Root.pathTo(n.column)
 	change := widen.Change{Path: s.namesOf(path), Field: fieldsOf(path), To: s.options.inFiles(n.to)}
+	change.Repeated = path[len(path)-1].Items != nil
 	for _, second := range t.Root.parentOf(path).secondsOf(path[len(path)-1]) {
 		change.Seconds = append(change.Seconds, second.Name)
 		change.To = join(change.To, s.options.inFiles(second.innermost().typ()))

@@ -45,7 +45,7 @@ func TestAWideningLeavesTheTableAsItWas(t *testing.T) {
 	before := s.landPlain(plainRecord("", `{"o":{"a.b":[1]}}`)).Columns.Avro
 	s.run(func(set *Set) {
 		w := widenedBy(t, set, `{"new":1,"o":{"a.b":[1.5]}}`)
-		want := []widen.Change{{Path: []string{"value", "o", "a_b"}, Field: []string{"o", "a.b"}, To: doubleType}}
+		want := []widen.Change{{Path: []string{"value", "o", "a_b"}, Field: []string{"o", "a.b"}, To: doubleType, Repeated: true}}
 		if !reflect.DeepEqual(w.Changes, want) || w.Promotion {
 			t.Errorf("the widening is %+v, want %+v", w, want)
 		}

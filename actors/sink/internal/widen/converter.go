@@ -104,7 +104,8 @@ func (c *Converter) newRecord(from *datum.Type, changes []Change, depth int) (*r
 			r.fields[i].below, p.to[i].Type, p.read[i] = n.step, n.to, n.read
 		}
 	}
-	if at := unknownAt(from); depth == 0 && at >= 0 && r.fields[at].column == nil {
+	usesUnknown := c.mayHaveUnknown || slices.ContainsFunc(changes, func(change Change) bool { return change.DropSeconds })
+	if at := unknownAt(from); depth == 0 && usesUnknown && at >= 0 && r.fields[at].column == nil {
 		r.unknownAt, p.read[at] = at, from.Fields[at].Type
 	}
 	p.finish()
