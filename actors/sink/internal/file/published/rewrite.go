@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"io"
 	"path"
@@ -31,22 +30,14 @@ func (t Table) copyName(dir string) string {
 	return path.Join(dir, t.copyPrefix()+strings.ToLower(rand.Text()[:8])+".tmp")
 }
 
-// changeTries is how often a file is opened again that others keep changing.
-const changeTries = 3
-
 // Rewrite replaces each file that needs w. It can be repeated after an error or a crash.
 //
 // It removes the copies in a directory before it opens its files. So a fenced node cannot put back a
 // narrower one: it finds either its copy gone, or the file changed.
 func (t Table) Rewrite(ctx context.Context, w *table.Widening, owner Owner) error {
 	remove := func(name string) error { return t.failure("remove", name, t.Store.RemoveCopy(ctx, name)) }
-	return t.each(ctx, remove, func(ctx context.Context, name string) (err error) {
-		for range changeTries {
-			err = t.with(ctx, name, func(f opened) error { return t.replace(ctx, f, w, owner) })
-			if !errors.Is(err, ErrChanged) {
-				break
-			}
-		}
+	return t.each(ctx, remove, func(ctx context.Context, name string) error {
+		err := t.with(ctx, name, func(f opened) error { return t.replace(ctx, f, w, owner) })
 		return t.failure("rewrite", name, err)
 	})
 }

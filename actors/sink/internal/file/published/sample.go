@@ -2,12 +2,10 @@ package published
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"sync"
 
-	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 
@@ -33,7 +31,7 @@ func (t Table) Sample(ctx context.Context) (types []*datum.Type, err error) {
 			types = append(types, f.rows.Type())
 			return nil
 		})
-		if errors.Is(err, parquet.ErrDamaged) || errors.Is(err, parquet.ErrUnsupported) {
+		if isUnreadable(err) {
 			return nil // it tells nothing, and is no reason to stop writing
 		}
 		return t.failure("read", name, err)

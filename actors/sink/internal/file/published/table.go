@@ -57,8 +57,25 @@ func (f opened) plan(w *table.Widening) (*widen.File, error) {
 	return changed, nil
 }
 
-// with calls use, unless the file is gone or another table's.
-func (t Table) with(ctx context.Context, name string, use func(opened) error) error {
+// openTries is how often a file is opened that others keep changing.
+const openTries = 3
+
+// with calls use, unless the file is gone or another table's. It starts over if the file has changed.
+// A remote one that is replaced between two reads looks damaged.
+func (t Table) with(ctx context.Context, name string, use func(opened) error) (err error) {
+	for range openTries {
+		if err = t.withOnce(ctx, name, use); !errors.Is(err, ErrChanged) && !isUnreadable(err) {
+			break
+		}
+	}
+	return err
+}
+
+func isUnreadable(err error) bool {
+	return errors.Is(err, parquet.ErrDamaged) || errors.Is(err, parquet.ErrUnsupported)
+}
+
+func (t Table) withOnce(ctx context.Context, name string, use func(opened) error) error {
 	f, err := t.Store.OpenPublished(ctx, name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -101,12 +118,13 @@ func (t Table) each(ctx context.Context, onCopy func(name string) error, do func
 	return flush()
 }
 
-// inParallel returns the first error, which interrupts the other calls.
+// inParallel starts no call after the first error, and returns that. It interrupts none, since a
+// store could carry out the request later, during the next rewrite.
 func inParallel(ctx context.Context, names []string, do func(ctx context.Context, name string) error) error {
-	ctx, fail := context.WithCancelCause(ctx)
+	failed, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	_ = task.All(names, filesAtOnce, func(name string) error {
-		if ctx.Err() != nil {
+		if failed.Err() != nil {
 			return nil
 		}
 		if err := do(ctx, name); err != nil {
@@ -114,7 +132,7 @@ func inParallel(ctx context.Context, names []string, do func(ctx context.Context
 		}
 		return nil
 	})
-	return context.Cause(ctx)
+	return context.Cause(failed)
 }
 
 var errEnough = errors.New("above the limit")
@@ -166,7 +184,7 @@ func withRemedy(err error) error {
 		return fmt.Errorf("%w; let the sink list, read and replace the lake's files", err)
 	case errors.Is(err, parquet.ErrForeign):
 		return fmt.Errorf("%w: %w; move that file out of the lake, or rename it", ErrCannotReplace, err)
-	case errors.Is(err, parquet.ErrDamaged), errors.Is(err, parquet.ErrUnsupported):
+	case isUnreadable(err):
 		return fmt.Errorf("%w; restore that file, or move it out of the lake", err)
 	}
 	return err
