@@ -444,7 +444,7 @@ def equals_json(c, spellings):
 
 
 def nanos_of(text):
-    match = re.fullmatch(r"(-?\d{4,})(-\d\d-\d\d)(T[\d:]{8})?(?:\.(\d+))?(Z|[+-][\d:]{5})?", text)
+    match = re.fullmatch(r"([+-]?\d{4,})(-\d\d-\d\d)(T[\d:]{8})?(?:\.(\d+))?(Z|[+-][\d:]{5})?", text)
     if not match:
         return None
     year, day, time, fraction, zone = match.groups("")

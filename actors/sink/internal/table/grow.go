@@ -142,12 +142,14 @@ func (c *column) size() (count int) {
 
 func (g *grower) column(c *column, value []byte, depth int) *Misfit {
 	switch {
-	case value[0] == 'n', c.Kind == datum.JSON, c.isScalar() && c.ID != 0 && g.fits:
+	case value[0] == 'n', c.Kind == datum.JSON:
 		return nil
-	case c.Given && c.isScalar():
+	case c.Given && c.isScalar(): // which may have been vacant until now
 		if !datum.HoldsLoosely(c.plainType(), value) {
 			return &Misfit{Reason: c.notOurs()}
 		}
+		return nil
+	case c.isScalar() && c.ID != 0 && g.fits:
 		return nil
 	case c.isScalar() && shapeOfJSON(value) == scalarShape:
 		return g.scalar(c, value)

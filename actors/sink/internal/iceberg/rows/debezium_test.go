@@ -85,7 +85,7 @@ func TestChangeEventsAreAppendedAsInALake(t *testing.T) {
 }
 
 func TestOnlyAWholeEnvelopeIsUnwrapped(t *testing.T) {
-	appends(t).mustLand(`null`, `_unknown="{'value':null}"`)
+	appends(t).mustLand(`null`, `_unknown="{'@body':null}"`)
 	appends(t).mustLand(`{"op":"c","source":"web"}`, `op="c" source="web"`)
 	appends(t).mustLand(`{"op":"d","source":"web"}`, `op="d" source="web"`)
 	appends(t).mustLand(`{"op":"t","source":{"a":1}}`, `op="t" source={"a":1}`)

@@ -32,26 +32,27 @@ func TestColumnsHaveIcebergsTypes(t *testing.T) {
 	s.mustHave("ms timestamptz, local timestamp, ns string, times list<string>, day date, e string, u string, d decimal(9, 2), _file_2 int, _OFFSET_2 int, …")
 }
 
-func TestATypeChangesOnlyAsIcebergAllows(t *testing.T) {
+func TestAColumnWidensUnderItsName(t *testing.T) {
 	for _, c := range []struct{ first, then, value, row, columns string }{
 		{"int", "long", "4294967296", "v=4294967296", "v long, …"},
 		{"long", "int", "1", "v=1", "v long, …"},
 		{"float", "double", "0.1", "v=0.1", "v double, …"},
-		{"int", "double", "0.5", "v_2=0.5", "v int, …, v_2 double"},
-		{"int", "float", "0.5", "v_2=0.5", "v int, …, v_2 float"},
-		{"long", "double", "0.5", "v_2=0.5", "v long, …, v_2 double"},
-		{"double", "long", "9007199254740993", `v=9.007199254740992e+15 _unknown="{'v':9007199254740993}"`, "v double, …, _unknown string"},
-		{"int", decimal(12, 0), "5", "v_2=5", "v int, …, v_2 decimal(12, 0)"},
+		{"int", "double", "0.5", "v=0.5", "v double, …"},
+		{"int", "float", "0.5", "v=0.5", "v double, …"},
+		{"long", "double", "0.5", "v=0.5", "v double, …"},
+		{"long", "string", `"x"`, `v="x"`, "v string, …"},
+		{"double", "long", "9007199254740993", `v="9007199254740993"`, "v string, …"},
+		{"int", decimal(12, 0), "5", "v=5", "v decimal(12, 0), …"},
 		{decimal(4, 2), decimal(20, 2), "1234.5", "v=1234.50", "v decimal(20, 2), …"},
 		{decimal(4, 2), decimal(4, 1), "123.4", "v=123.40", "v decimal(5, 2), …"},
-		{decimal(4, 2), decimal(6, 4), "0.1234", "v_2=0.1234", "v decimal(4, 2), …, v_2 decimal(6, 4)"},
-		{decimal(38, 2), decimal(38, 4), "0.1234", "v_2=0.1234", "v decimal(38, 2), …, v_2 decimal(38, 4)"},
-		{fixed(1), fixed(2), `"AAA="`, `v_2="AAA="`, "v fixed[1], …, v_2 fixed[2]"},
+		{decimal(4, 2), decimal(6, 4), "0.1234", "v=0.1234", "v decimal(6, 4), …"},
+		{decimal(38, 2), decimal(38, 4), "0.1234", "v=0.1234", "v decimal(38, 4), …"},
+		{fixed(1), fixed(2), `"AAA="`, `v="AAA="`, "v binary, …"},
 		{logical("long", "timestamp-millis"), logical("long", "timestamp-micros"), "1", `v="1970-01-01T00:00:00.000001Z"`, "v timestamptz, …"},
 		{logical("long", "timestamp-millis"), "long", "1000", `v="1970-01-01T00:00:01Z"`, "v timestamptz, …"},
-		{logical("long", "timestamp-millis"), "long", "9007199254740993000", `_unknown="{'v':9007199254740993000}"`, "v timestamptz, …, _unknown string"},
+		{logical("long", "timestamp-millis"), "long", "9007199254740993000", `v="9007199254740993000"`, "v string, …"},
 		{logical("int", "time-millis"), "int", "20", `v="00:00:00.020000"`, "v string, …"},
-		{`{"type":"array","items":"int"}`, `{"type":"array","items":"double"}`, "[0.5]", "v_2=[0.5]", "v list<int>, …, v_2 list<double>"},
+		{`{"type":"array","items":"int"}`, `{"type":"array","items":"double"}`, "[0.5]", "v=[0.5]", "v list<double>, …"},
 		{`{"type":"map","values":"int"}`, `{"type":"map","values":"long"}`, `{"a":1}`, `v={"a":1}`, "v map<string, long>, …"},
 	} {
 		t.Run(c.first+" to "+c.then, func(t *testing.T) {
@@ -64,40 +65,31 @@ func TestATypeChangesOnlyAsIcebergAllows(t *testing.T) {
 	}
 }
 
-// A date is an int to Avro, but no reason to return to a column that rounds the other branch.
-func TestAUnionWithATimeStaysInItsSecondColumn(t *testing.T) {
-	for _, c := range []struct{ first, then, columns string }{
-		{decimal(30, 1), decimal(28, 3), "v decimal(30, 1), …, v_2 decimal(28, 3)"},
-		{"int", "double", "v int, …, v_2 double"},
-		{"long", "double", "v long, …, v_2 double"},
-	} {
-		t.Run(c.first+" to "+c.then, func(t *testing.T) {
-			s := appends(t)
-			union := `[` + quoted(c.then) + `,` + logical("int", "date") + `]`
-			write := withSchemas(t, s, avro(`v ["null",`+quoted(c.first)+`]`), avro("v "+c.then), avro("v "+union))
-			s.mustLand(write(1, `{"v":null}`), "")
-			s.mustLand(write(2, `{"v":0.125}`), "v_2=0.125")
-			s.mustLand(write(3, `{"v":0.375}`), "v_2=0.375")
-			s.mustHave(c.columns)
-		})
-	}
+// A date is an int to Avro, but no number.
+func TestAUnionWithATimeWidensOnlyForItsValues(t *testing.T) {
+	s := appends(t)
+	write := withSchemas(t, s, avro("v double"), avro(`v ["double",`+logical("int", "date")+`]`))
+	s.mustLand(write(1, `{"v":0.125}`), "v=0.125")
+	s.mustLand(write(2, `{"v":0.375}`), "v=0.375")
+	s.mustHave("v double, …")
+	s.mustLand(write(2, `{"v":"2026-01-31"}`), `v="2026-01-31"`)
 }
 
-func TestAFieldBetweenSingleAndRepeatedStaysInItsSecondColumn(t *testing.T) {
+func TestAFieldBetweenSingleAndRepeatedWidens(t *testing.T) {
 	message := func(field string) schema.Definition {
 		return schema.Definition{Type: schema.Protobuf, Text: `syntax = "proto3"; message M { ` + field + ` v = 1; }`}
 	}
 	s := appends(t)
 	write := withSchemas(t, s, message("int32"), message("uint64"), message("repeated uint64"))
 	s.mustLand(write(1, `{"v":1}`), "v=1")
-	s.mustLand(write(2, `{"v":4294967296}`), "v_2=4294967296")
-	s.mustLand(write(3, `{"v":[4294967297]}`), "v_2=4294967297")
+	s.mustLand(write(2, `{"v":4294967296}`), "v=4294967296")
+	s.mustLand(write(3, `{"v":[4294967297]}`), "v=4294967297")
 
 	s = appends(t)
 	write = withSchemas(t, s, message("repeated int32"), message("repeated uint64"), message("uint64"))
 	s.mustLand(write(1, `{"v":[1]}`), "v=[1]")
-	s.mustLand(write(2, `{"v":[4294967296]}`), "v_2=[4294967296]")
-	s.mustLand(write(3, `{"v":4294967297}`), "v_2=[4294967297]")
+	s.mustLand(write(2, `{"v":[4294967296]}`), "v=[4294967296]")
+	s.mustLand(write(3, `{"v":4294967297}`), "v=[4294967297]")
 }
 
 func quoted(typ string) string {
@@ -112,8 +104,26 @@ func TestPlainJSONGrowsForItsWholeBatch(t *testing.T) {
 	_, err := s.row(message{body: `{"n":1}`}, message{body: `not JSON`}, message{body: `{"n":1.5,"log.level":"x","o":{"a":1}}`})
 	s.must(err)
 	s.mustHave("n double, log_level string, o struct<4: a: optional long>, …")
-	s.mustLand(`{"n":"x","o":{"a":1.5}}`, `o={"a":null,"a_2":1.5} _unknown="{'n':'x'}"`)
-	s.mustLand(`7`, `o={"a":null,"a_2":null} _unknown="{'value':7}"`)
+	s.mustLand(`{"n":"x","o":{"a":1.5}}`, `n="x" o={"a":1.5}`)
+	s.mustLand(`7`, `o={"a":null} _unknown="{'@body':7}"`)
+	s.mustRefuse(`{"o":1}`, "field o", "an object", "expr")
+}
+
+func TestAColumnForAnUndeclaredMemberIsFilledOnceTheTableHasIt(t *testing.T) {
+	s := appends(t)
+	version := func(properties string) schema.Definition {
+		return schema.Definition{Type: schema.JSON, Text: `{"properties":{"a":{"type":"integer"}` + properties + `}}`}
+	}
+	write := withSchemas(t, s, version(""), version(`,"b":{"type":"integer"}`))
+	s.mustLand(write(1, `{"b":1}`), `_unknown="{'b':1}"`)
+	s.mustLand(write(2, `{"b":2}`), "b=2")
+	if got := s.maker.SecondColumns(); !slices.Equal(got, []string{"b"}) {
+		t.Errorf("the columns to fill are %q, want b", got)
+	}
+	s.mustLand(write(2, `{"b":2}`), "b=2")
+	if got := s.maker.SecondColumns(); len(got) > 0 {
+		t.Errorf("%q are still to be filled", got)
+	}
 }
 
 func TestALayoutStaysWhileNothingChanges(t *testing.T) {
@@ -169,7 +179,7 @@ func TestATableThatHasLostItsMappingKeepsItsColumns(t *testing.T) {
 	s.mapping = ""
 	s.mustLand(write(1, `{"at":1,"n":1}`), `at="00:00:00.001000" n=1`)
 	s.mustLand(write(2, `{"n":4294967296}`), `n=4294967296`)
-	s.mustLand(write(3, `{"n":"x"}`), `n_2="x"`)
+	s.mustRefuse(write(3, `{"n":"x"}`), "field n", "has not made")
 }
 
 func TestALargeMappingIsCompressed(t *testing.T) {
@@ -225,12 +235,13 @@ func TestWithoutAddColumnsTheSchemaStays(t *testing.T) {
 	s.mustLand(`{"a":3,"b":null}`, "a=3")
 	s.mustRefuse(write(2, `{"a":2,"b":1}`), "holds b", "another column", "addColumns")
 	s.mustRefuse(`{"b":1}`, "holds b", "another column")
-	s.mustRefuse(write(2, `{"a":4294967296,"b":null}`), "holds a", "_unknown", "addColumns")
+	s.mustRefuse(write(2, `{"a":4294967296,"b":null}`), "field a", "from int to long", "addColumns")
 	s.mustHave("a int, …")
 	s.alter(func(f []iceberg.NestedField) []iceberg.NestedField {
 		return append(f, iceberg.NestedField{ID: 20, Name: "_unknown", Type: iceberg.StringType{}}, iceberg.NestedField{ID: 21, Name: "B", Type: iceberg.Int64Type{}})
 	})
-	s.mustLand(write(2, `{"a":4294967296,"b":1}`), `B=1 _unknown="{'a':4294967296}"`)
+	s.mustLand(write(2, `{"a":2,"b":1}`), `a=2 B=1`)
+	s.mustRefuse(write(2, `{"a":4294967296,"b":1}`), "field a", "addColumns")
 }
 
 func TestHeadersGetColumns(t *testing.T) {

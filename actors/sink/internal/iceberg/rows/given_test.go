@@ -3,11 +3,13 @@
 package rows
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
 	"github.com/apache/iceberg-go"
 
+	"github.com/sluicehq/sluice/actors/sink/internal/table"
 	"github.com/sluicehq/sluice/internal/schema"
 )
 
@@ -21,22 +23,23 @@ const (
 
 func TestValuesAreConvertedToTheColumnsOfSomebodyElse(t *testing.T) {
 	const uuid, uuidBytes = `"00010203-0405-0607-0809-0a0b0c0d0e0f"`, `v="AAECAwQFBgcICQoLDA0ODw=="`
+	const refused = ""
 	for _, c := range []struct{ column, field, value, want string }{
 		{"date", "string", `"2026-01-31"`, `v="2026-01-31"`},
 		{"timestamptz", "string", `"2026-01-31T13:00:00+01:00"`, `v="2026-01-31T12:00:00Z"`},
 		{"timestamptz", "string", `"2026-01-31T12:00:00"`, `v="2026-01-31T12:00:00Z"`},
 		{"timestamp", "string", `"2026-01-31T13:00:00+01:00"`, `v="2026-01-31T12:00:00"`},
 		{"timestamp", logical("long", "timestamp-millis"), `"2026-01-31T12:00:00Z"`, `v="2026-01-31T12:00:00"`},
-		{"timestamptz", "long", `1800000000000`, `_unknown="{'v':1800000000000}"`},
+		{"timestamptz", "long", `1800000000000`, refused},
 		{"time", "string", `"00:00:01.5"`, `v=1500000`},
 		{"time", logical("int", "time-millis"), `"00:00:01.5"`, `v=1500000`},
 		{"uuid", "string", uuid, uuidBytes},
-		{"uuid", "string", `"0001"`, `_unknown="{'v':'0001'}"`},
+		{"uuid", "string", `"0001"`, refused},
 		{"decimal(9,2)", "string", `"12.5"`, `v=12.50`},
 		{"decimal(9,2)", "double", `12.34`, `v=12.34`},
-		{"decimal(9,2)", "double", `12.345`, `_unknown="{'v':12.345}"`},
+		{"decimal(9,2)", "double", `12.345`, refused},
 		{"int", "long", `7`, `v=7`},
-		{"int", "long", `4294967296`, `_unknown="{'v':4294967296}"`},
+		{"int", "long", `4294967296`, refused},
 		{"int", "string", `"7"`, `v=7`},
 		{"float", "double", `0.1`, `v=0.1`},
 		{"float", "double", `0.123456789`, `v=0.12345679 _unknown="{'v':0.123456789}"`},
@@ -50,9 +53,17 @@ func TestValuesAreConvertedToTheColumnsOfSomebodyElse(t *testing.T) {
 		{listOfDays, `{"type":"array","items":"string"}`, `["2026-01-31"]`, `v=["2026-01-31"]`},
 	} {
 		t.Run(c.column+" of "+c.value, func(t *testing.T) {
+			check := func(s *sink, body string) {
+				t.Helper()
+				if c.want == refused {
+					s.mustRefuse(body, "field v", "change the column's type")
+				} else {
+					s.mustLand(body, c.want)
+				}
+			}
 			typed := appends(t).given("v " + c.column)
-			typed.mustLand(withSchemas(t, typed, avro("v "+c.field))(1, `{"v":`+c.value+`}`), c.want)
-			appends(t).given("v "+c.column).mustLand(`{"v":`+c.value+`}`, c.want)
+			check(typed, withSchemas(t, typed, avro("v "+c.field))(1, `{"v":`+c.value+`}`))
+			check(appends(t).given("v "+c.column), `{"v":`+c.value+`}`)
 			declared := appends(t).given("v " + c.column)
 			jsonType := map[byte]string{'"': "string", '{': "object", '[': "array", 't': "boolean"}[c.value[0]]
 			if jsonType == "" {
@@ -60,7 +71,7 @@ func TestValuesAreConvertedToTheColumnsOfSomebodyElse(t *testing.T) {
 			}
 			write := withSchemas(t, declared, schema.Definition{Type: schema.JSON, Text: `{"properties":{"v":{"type":"` + jsonType + `"}}}`})
 			if c.column != structOfX || c.field != recordOfX { // an undeclared member needs the column's own spelling
-				declared.mustLand(write(1, `{"v":`+c.value+`}`), c.want)
+				check(declared, write(1, `{"v":`+c.value+`}`))
 			}
 		})
 	}
@@ -88,7 +99,7 @@ func TestANullInARequiredColumnIsADeadLetterThatLeavesNoColumns(t *testing.T) {
 	write := withSchemas(t, s, avro("extra int"))
 	s.mustRefuse(`{"extra":1}`, "column id is required")
 	s.mustRefuse(write(1, `{"extra":1}`), "column id is required")
-	s.mustRefuse(`{"id":"x"}`, "holds id", "column id is required")
+	s.mustRefuse(`{"id":"x"}`, "field id", "cannot hold")
 	s.mustRefuse(`{"id":1,"s":{}}`, "column s.X is required")
 	s.mustRefuse(`{"id":1,"days":[null]}`, "column days[] is required")
 	_, err := s.row(message{body: `{"id":1}`})
@@ -126,7 +137,7 @@ func TestATableMayHaveNothingButAColumnThatCannotBeWritten(t *testing.T) {
 	s.mustLand(`{"a":1}`, "a=1")
 }
 
-func TestNoValueIsRefusedOrDroppedByAnOptionalColumn(t *testing.T) {
+func TestAValueIsInAnOptionalColumnOrIsAMisfit(t *testing.T) {
 	proto := func(field string) schema.Definition {
 		return schema.Definition{Type: schema.Protobuf, Text: `syntax = "proto3"; import "google/protobuf/timestamp.proto"; import "google/protobuf/struct.proto";
 			message M { ` + field + ` v = 1; } enum E { A = 0; B = 1; } message N { int32 X = 1; M m = 2; }`}
@@ -161,9 +172,15 @@ func TestNoValueIsRefusedOrDroppedByAnOptionalColumn(t *testing.T) {
 		for _, body := range bodies {
 			s := appends(t).given("v " + column)
 			s.options.Schemas = first.options.Schemas
-			if row, err := s.row(message{body: body}); err != nil || show(row.Layout, row.Data) == "" {
+			row, err := s.row(message{body: body})
+			if !isMisfit(err) && (err != nil || !strings.HasPrefix(show(row.Layout, row.Data), "v=")) {
 				t.Errorf("%q gives nothing in a column of %s: %v", body, column, err)
 			}
 		}
 	}
+}
+
+func isMisfit(err error) bool {
+	_, is := errors.AsType[*table.Misfit](err)
+	return is
 }

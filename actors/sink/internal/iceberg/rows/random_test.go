@@ -128,6 +128,13 @@ func TestAnyHistoryIsLegalLosesNothingAndSurvivesRestarts(t *testing.T) {
 			if errors.Is(err, errNoColumn) && len(tokens[version]) == 0 && hasOnlyAMapByInts(running.schema) {
 				continue // a dead letter, since a Parquet file needs a column
 			}
+			if isMisfit(err) {
+				restarted.restart()
+				if _, err := restarted.row(message{body: body}); !isMisfit(err) {
+					rt.Fatalf("with restarts a misfit gives %v", err)
+				}
+				continue
+			}
 			running.must(err)
 			got := show(row.Layout, row.Data)
 			restarted.restart()
