@@ -37,6 +37,10 @@ var examples = map[string]struct{ meets, avoids string }{
 	"a time that `regex_extractor` cannot parse": {
 		"extractor i.regex=(a) i.serializers.s.pattern=yyyy i.serializers.s.type=millis", "extractor i.regex=(a)",
 	},
+	"a date pattern without a year, with a zone's name or a final `'Z'`, or with `hh` but no `a`": {
+		"extractor i.regex=(a) i.serializers.s.type=millis i.serializers.s.pattern=MMdd",
+		"extractor i.regex=(a) i.serializers.s.pattern=yyyyMMdd i.serializers.s.type=millis",
+	},
 	"a pattern with look-around, back references or possessive quantifiers takes over a second": {
 		"extractor i.regex=(a)(?!b)", "extractor i.regex=(a)(?:b)",
 	},

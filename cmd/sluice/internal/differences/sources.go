@@ -50,6 +50,13 @@ func ofAllSources() []difference {
 			at:       setting(`interceptors\.[^.]+\.serializers\.[^.]+\.type`, "(?i)millis").and(part(kinds.Interceptor, "regex_extractor")),
 		},
 		{
+			when:     "a date pattern without a year, with a zone's name or a final `'Z'`, or with `hh` but no `a`",
+			flume:    "take a fixed year, `CST` for Chicago, `'Z'` for local time, and noon for midnight",
+			sluice:   "reads it as `parse` does",
+			restored: true,
+			at:       setting(`(interceptors\.[^.]+\.serializers\.[^.]+\.pattern|format\.dateFormat)`, `^[^yYx]+$|z|'Z'$|^[^a]*h[^a]*$`),
+		},
+		{
 			when:   "a pattern with look-around, back references or possessive quantifiers takes over a second",
 			flume:  "go on matching",
 			sluice: "makes a dead letter",

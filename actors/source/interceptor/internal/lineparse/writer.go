@@ -195,7 +195,7 @@ func (w *writer) time(f *field, text []byte) bool {
 	if err != nil {
 		if errors.Is(err, eventtime.ErrZoneName) && !w.warned {
 			w.warned = true
-			w.log.Warn("a time stays text", "field", f.name, "err", err)
+			w.log.Warn("cannot read a time", "field", f.name, "err", err)
 		}
 		return false
 	}
