@@ -78,16 +78,17 @@ func (t *table) encodeForIceberg(name string, _ bool) ([]byte, error) {
 	return stored, nil
 }
 
-// number gives the new columns below root their ids, and prepares for naming them. It works on nil.
-func (ice *Iceberg) number(root *column) {
+// number gives the new columns below root their ids, prepares for naming them, and returns them. It works on nil.
+func (ice *Iceberg) number(root *column) (added []*column) {
 	if ice == nil {
-		return
+		return nil
 	}
 	root.beside = ice.Names(0)
 	root.walk(nil, func(c *column, _ []string) {
 		switch {
 		case c.ID == 0:
 			c.ID = ice.NextID()
+			added = append(added, c)
 		case c.Kind == datum.Record:
 			c.beside = ice.Names(c.ID)
 		}
@@ -95,6 +96,7 @@ func (ice *Iceberg) number(root *column) {
 			c.KeyID = ice.NextID()
 		}
 	})
+	return added
 }
 
 // IsTimeText reports whether c counts a time that the Iceberg table has as text, as a strict lake does.

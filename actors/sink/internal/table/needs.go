@@ -72,13 +72,21 @@ func (s *Set) obstacle(table string, c *column, to widen.Type) string {
 		return "no column can hold the value: correct the record"
 	case s.options.frozen():
 		return fmt.Sprintf("its column would have to widen from %s to %s, and addColumns is false: set addColumns = true, or correct the record", nameOfType(c.typ()), nameOfType(to))
-	case s.options.widensInPlace(c, to):
+	case s.needsNoRewrite(table, need{c, to}):
 		return ""
 	}
 	if why := s.refusal(table, c); why != nil {
 		return fmt.Sprintf("its column cannot widen from %s to %s: %v", nameOfType(c.typ()), nameOfType(to), why)
 	}
 	return ""
+}
+
+// needsNoRewrite is for a column of an open table.
+func (s *Set) needsNoRewrite(table string, n need) bool {
+	if n.to == n.column.typ() {
+		return !n.column.Unfilled
+	}
+	return s.options.widensInPlace(n.column, n.to) || slices.Contains(s.open[table].unused, n.column)
 }
 
 // refusal returns what Refuse was told of a column of an open table, or nil.
@@ -102,7 +110,7 @@ func (s *Set) widenInPlace(table string, needs []need) error {
 	}
 	w := &Widening{Table: table, Promotion: s.options.Iceberg == nil}
 	for _, n := range joined {
-		if s.options.widensInPlace(n.column, n.to) && (!n.column.Unfilled || n.to != n.column.typ()) {
+		if s.needsNoRewrite(table, n) {
 			continue
 		}
 		change := s.changeOf(s.open[table], n)

@@ -181,7 +181,7 @@ func (s *Set) adapt(p *plan) (changed bool, _ error) {
 	if len(s.state.misfits) == 0 && len(p.rewrites) == 0 {
 		changed = s.rememberUndeclared(p.columns.Table)
 		if !changed {
-			p.rewrites, p.afterFirstRow = p.afterFirstRow, nil
+			p.rewrites, p.afterFirstRow, p.table.unused = p.afterFirstRow, nil, nil
 		}
 		return changed, nil
 	}

@@ -46,6 +46,8 @@ type table struct {
 	Spellings map[string][]spelling `json:"spellings"`
 
 	columns *Columns
+	// unused are the columns of an Iceberg table that no row has had. The catalog lacks them, so no rewrite could widen them.
+	unused []*column
 }
 
 // Columns is one version of a table. It does not change.
@@ -113,7 +115,7 @@ func (t *table) planFor(v datum.Value, known namedTypes, e *evolver) *plan {
 	}
 	e.leaves = t.Root.leaves()
 	e.record(t.Root, own)
-	e.options.Iceberg.number(t.Root)
+	t.unused = append(t.unused, e.options.Iceberg.number(t.Root)...)
 	if t.Members = e.members; e.inherited {
 		t.Root.nameFields(nil, func(name string) string { return name })
 	} else {

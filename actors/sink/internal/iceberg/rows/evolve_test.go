@@ -126,6 +126,16 @@ func TestAColumnForAnUndeclaredMemberIsFilledOnceTheTableHasIt(t *testing.T) {
 	}
 }
 
+func TestAColumnWidensForTheRecordThatBringsIt(t *testing.T) {
+	s := appends(t)
+	version := func(name string) schema.Definition {
+		return schema.Definition{Type: schema.JSON, Text: `{"properties":{"` + name + `":{"type":"integer"}}}`}
+	}
+	write := withSchemas(t, s, version("a"), version("b"))
+	s.mustLand(write(1, `{"a":18446744073709551616}`), `a="18446744073709551616"`)
+	s.mustLand(write(2, `{"b":18446744073709551616}`), `b="18446744073709551616"`)
+}
+
 func TestALayoutStaysWhileNothingChanges(t *testing.T) {
 	s := appends(t)
 	s.mustLand(`{"a":1}`, "a=1")
