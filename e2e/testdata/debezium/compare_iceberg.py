@@ -30,10 +30,8 @@ def compare(topic):
         db, types = postgres.connect(DIR, topic)
         rows = select_all(reader, topic)
         db.register("lake", rows)
-        # Iceberg cannot change a decimal's scale, so the altered price has a second column.
-        price = " replace (coalesce(price_2, price) as price)" if "price_2" in rows.column_names else ""
         unknown = ", null::text as _unknown" if topic.startswith("json.") and "_unknown" not in rows.column_names else ""
-        db.sql(f"create view latest as select *{price}{unknown} from lake")
+        db.sql(f"create view latest as select *{unknown} from lake")
         count = postgres.check_latest(db, f"{topic} in {reader}", types)
     print(f"{topic}: {count} rows of {len(types)} columns are equal in {READERS}")
 

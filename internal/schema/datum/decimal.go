@@ -17,7 +17,7 @@ type decimal struct {
 	scale    int
 }
 
-// decimal returns v if it is a decimal within MaxDigits.
+// decimal returns v if it is a decimal within MaxDigits and MaxScale.
 func (v Value) decimal() (decimal, bool) {
 	scale := int64(v.Type.Scale)
 	if v.Type.Form == VariableDecimal {
@@ -35,7 +35,7 @@ func (v Value) decimal() (decimal, bool) {
 	if len(raw) > 0 && raw[0] >= 0x80 {
 		n.Sub(n, new(big.Int).Lsh(big.NewInt(1), uint(8*len(raw))))
 	}
-	return decimal{n, int(scale)}, len(raw) <= MaxDigits && -MaxDigits <= scale && scale <= MaxDigits
+	return decimal{n, int(scale)}, len(raw) <= MaxDigits && -MaxDigits <= scale && scale <= MaxScale
 }
 
 func (d decimal) String() string {

@@ -12,6 +12,7 @@ const (
 	MaxBytes  = 16 << 20 // as a datum, and as JSON
 	MaxValues = 1 << 21  // at all levels, nulls included
 	MaxDigits = 1000     // of a number, which keeps exact arithmetic cheap
+	MaxScale  = 2047     // of a decimal; PostgreSQL's driver reports the scale -1 as that
 )
 
 // Limits of a table's columns: their levels, and their fields and items.

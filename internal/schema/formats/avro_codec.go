@@ -40,7 +40,7 @@ func (b avroTypes) of(from *avroType) *datum.Type {
 	}
 	_ = t.Kind.UnmarshalText([]byte(from.Type)) // link has left no other names
 	t.Annotation, _ = from.Props[connectName].(string)
-	if scale, ok := from.Props[connectScale].(int64); ok && -datum.MaxDigits <= scale && scale <= datum.MaxDigits {
+	if scale, ok := from.Props[connectScale].(int64); ok && -datum.MaxDigits <= scale && scale <= datum.MaxScale {
 		t.Form, t.Scale = datum.Base64, int(scale)
 	}
 	switch clock := datum.ClockNamed(from.LogicalType); {

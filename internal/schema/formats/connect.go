@@ -10,7 +10,7 @@ import (
 // The annotations of Kafka Connect's types that need more than a name.
 const (
 	// ConnectDecimal has the form datum.Base64 if its scale is known. Where Avro forbids that
-	// scale, the type has no precision, and so is plain bytes.
+	// scale, or it is above datum.MaxDigits, the type has no precision, and so is no decimal.
 	ConnectDecimal = "org.apache.kafka.connect.data.Decimal"
 	// ConnectBytes is for a string of a JSON Schema that has bytes in base64.
 	ConnectBytes = "connect.bytes"
@@ -77,12 +77,15 @@ func connectType(o object) *datum.Type {
 
 func setConnectDecimal(t *datum.Type, parameters object) {
 	scale, err := strconv.Atoi(valueOf[string](parameters, "scale"))
-	if err != nil || scale < -datum.MaxDigits || scale > datum.MaxDigits {
+	if err != nil || scale < -datum.MaxDigits || scale > datum.MaxScale {
 		return
 	}
 	precision, err := strconv.Atoi(valueOf[string](parameters, "connect.decimal.precision"))
 	if err != nil || precision < 1 || precision > datum.MaxDigits {
 		precision = datum.MaxDigits
+	}
+	if scale > datum.MaxDigits {
+		precision = 0
 	}
 	t.Form, t.Precision, t.Scale = datum.Base64, precision, scale
 }

@@ -79,6 +79,16 @@ func TestOnlyALakeThatIsKnownToBeNewIsStrict(t *testing.T) {
 	}
 }
 
+func TestMySQLsTimeBeyondADayLandsInAStrictLake(t *testing.T) {
+	const row = `"type":"struct","fields":[{"field":"took","type":"int64","name":"io.debezium.time.MicroTime"}]`
+	event := func(micros string) []byte {
+		return []byte(`{"schema":{"type":"struct","fields":[{"field":"after",` + row + `}]},"payload":{"op":"c","after":{"took":` + micros + `}}}`)
+	}
+	p := begunParquet(t, api.Env{}, map[string]string{"input": "connect", "unwrap": "debezium"})
+	file := landed(t, p, slabOfRecords(t, event("3020399000000"), event("-5400000000")))
+	mustHaveColumns(t, file, map[string]string{"took": "838:59:59.000000|-01:30:00.000000"})
+}
+
 func TestAStrictLakeKeepsTheFieldIDsOfItsSchema(t *testing.T) {
 	p := begunParquet(t, api.Env{}, map[string]string{"lake": "strict", "schema": `{"type":"record","name":"R","fields":[{"name":"n","type":"long","field-id":7}]}`})
 	if id := parquettest.Read(t, landed(t, p, slabOfRecords(t, []byte(`{"n":1}`)))).Columns["n"].FieldID; id != 7 {

@@ -47,8 +47,12 @@ func (p *Parquet) newLayout(body *table.Columns) *layout {
 	if len(text) > schemaBytesMax {
 		l.err = errors.New("the schema of the columns is larger than 1 MiB")
 	}
+	parse := parquet.ParseSchema
+	if p.isStrict() {
+		parse = parquet.ParseStrictSchema
+	}
 	if l.err == nil {
-		l.schema, l.err = parquet.ParseSchema(text)
+		l.schema, l.err = parse(text)
 	}
 	l.name = fmt.Sprintf("-%08x", crc32.ChecksumIEEE([]byte(text)))
 	l.metadata = rowMetadata("parquet", text, p.compression, rowGroupBytesKey, p.rowGroupBytes)

@@ -6,7 +6,8 @@ import (
 	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 
-// ParseStrictSchema is ParseSchema for files that Spark and Iceberg read right. It takes the same rows.
+// ParseStrictSchema is ParseSchema for files that Spark and Iceberg read right. It takes the same
+// rows, and also times of day that are negative or beyond a day.
 //
 //   - Iceberg matches columns by their ids, and by name only in a file without any. So there
 //     are none, unless the schema has its own.

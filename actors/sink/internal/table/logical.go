@@ -36,7 +36,7 @@ func (o *Options) interpret(t *datum.Type, allTypes bool) {
 	case t.Kind == datum.String && o.JSONTimes && jsonTexts[t.Annotation] != "":
 		t.Clock = datum.ClockNamed(jsonTexts[t.Annotation])
 	case !o.ConnectTypes:
-	case t.Annotation == formats.ConnectDecimal && t.Form == datum.Base64:
+	case t.Annotation == formats.ConnectDecimal && t.Form == datum.Base64 && t.Precision > 0:
 		t.Kind = datum.Bytes // a JSON Schema calls it a number or a string
 	case t.Kind == datum.String:
 		t.Clock = datum.ClockNamed(connectTexts[t.Annotation])
@@ -60,17 +60,21 @@ func interpretMore(t *datum.Type) {
 	case t.Annotation == formats.ConnectBytes:
 		t.Kind = datum.Bytes
 	case t.Annotation == formats.ConnectDecimal && t.Form == datum.Base64 && t.Precision == 0:
-		t.Precision = datum.MaxDigits
+		t.Kind, t.Precision = datum.Bytes, datum.MaxDigits
 	case t.Annotation == formats.VariableDecimal && hasField(t, "scale", datum.Long) && hasField(t, "value", datum.String): // in a JSON Schema
 		t.Form = datum.VariableDecimal
 	case unqualified(t.Name) == unqualified(formats.VariableDecimal) && hasField(t, "scale", datum.Int) && hasField(t, "value", datum.Bytes): // Protobuf drops the namespace
 		t.Form = datum.VariableDecimal
 	}
 	// With 38 digits, MySQL's DECIMAL(65,30) would end at 100 million.
-	if t.IsDecimal() && t.Scale > variableScale && max(t.Precision, t.Scale) > parquet.MaxPrecision {
+	if t.IsDecimal() && t.Scale > variableScale && !hasNegativeScale(t) && max(t.Precision, t.Scale) > parquet.MaxPrecision {
 		t.Annotation = decimalText
 	}
 }
+
+// hasNegativeScale reports whether a decimal is one like PostgreSQL's numeric(5,-2), whose values
+// are whole. The driver reads those 11 bits without their sign, and Debezium adds 2046 zeros.
+func hasNegativeScale(t *datum.Type) bool { return t.Scale > datum.MaxDigits }
 
 // decimalText is the Annotation of a decimal whose column is text from the start.
 const decimalText = "decimal as text"
@@ -113,6 +117,8 @@ func (o *Options) scalarColumn(t *datum.Type) *column {
 		return &column{Kind: t.Clock.Kind, Clock: t.Clock.Name}
 	case t.Form == datum.VariableDecimal:
 		return &column{Kind: datum.Bytes, Precision: most, Scale: variableScale}
+	case t.IsDecimal() && hasNegativeScale(t):
+		return &column{Kind: datum.Bytes, Precision: most}
 	case t.IsDecimal() && o.ConnectTypes: // Connect claims 64 digits where it does not know
 		scale := min(max(t.Scale, 0), most)
 		return &column{Kind: datum.Bytes, Precision: min(max(t.Precision-min(t.Scale, 0), scale), most), Scale: scale}
