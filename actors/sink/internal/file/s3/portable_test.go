@@ -16,7 +16,10 @@ func TestAnotherNodeContinuesAtEveryCallAndRequest(t *testing.T) {
 			tier.Long(t)
 			b := start(t)
 			backendtest.FailOverAtEveryCall(t, b.destination)
-			t.Run("widen", func(t *testing.T) { backendtest.WidenAtEveryCall(t, b.destination, true) })
+			t.Run("widen", func(t *testing.T) {
+				tier.Full(t)
+				backendtest.WidenAtEveryCall(t, b.destination, true)
+			})
 		})
 	}
 }
