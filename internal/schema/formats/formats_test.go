@@ -285,3 +285,11 @@ func BenchmarkAvroToJSON(b *testing.B) {
 		_, err = s.Decode(payload)
 	}
 }
+
+// Elasticsearch maps a field by its first value.
+func TestAWholeDoubleIsDecodedAsAFraction(t *testing.T) {
+	s := mustParse(t, avroOf(`"double"`))
+	if got, err := s.Decode([]byte{0, 0, 0, 0, 0, 0, 0x24, 0x40}); err != nil || string(got) != "10.0" {
+		t.Errorf("got %s (%v), want 10.0", got, err)
+	}
+}

@@ -112,3 +112,22 @@ func FuzzPresetsKeepEveryLineAndResumeAtAnyEvent(f *testing.F) {
 		}
 	})
 }
+
+func TestAStreamOfCSVIsJoinedInsideQuotes(t *testing.T) {
+	j := ForStream(topologies.SettingsOf(kinds.Source, "exec", map[string]string{
+		"interceptors": "p", "interceptors.p.type": "parse", "interceptors.p.format": "csv", "interceptors.p.columns": "a;b",
+	}))
+	want := []string{"1;\"x\n2;\"\"y\"\"\nz\"", `3;5" disk`, `4;"stray`, `5;"x"`}
+	var got []string
+	for line := range strings.SplitSeq(strings.Join(want, "\n"), "\n") {
+		if j.EndsBefore([]byte(line)) {
+			got = append(got, string(j.Take()))
+		}
+		if j.Add([]byte(line)) {
+			got = append(got, string(j.Take()))
+		}
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -172,6 +172,21 @@ func TestReadingResumesAfterRestartsAndBrokenConnections(t *testing.T) {
 	}
 }
 
+func TestQuotedLineBreaksOfCSVAreJoinedOverRestarts(t *testing.T) {
+	records := []string{"a;b", "1;\"x\ny\"", "2;\"x\ny\""}
+	text := strings.Join(records, "\n")
+	for name, data := range map[string]string{"/in/a": text, "/in/a.gz": gzipped(text)} {
+		inRig(t, func(r *rig) {
+			r.put(name, data)
+			for range records {
+				r.room = 1
+				r.restart("batchSize", "1", "interceptors", "p", "interceptors.p.type", "parse", "interceptors.p.format", "csv")
+			}
+			r.want(records...)
+		})
+	}
+}
+
 func TestOnlyTheNewPartOfAFileThatGrowsIsRead(t *testing.T) {
 	plain := func(text string) string { return text }
 	for name, pack := range map[string]func(string) string{"/in/a b": plain, "/in/a.gz": gzipped} {
