@@ -118,10 +118,10 @@ func TestADeclaredNumberIsNeverText(t *testing.T) {
 
 func TestParseGuessesNoNumberThatMayBeAnIdentifier(t *testing.T) {
 	logfmt := []string{"format", "logfmt"}
-	for _, number := range []string{"7", "0", "-0.50", "19.90", "20.0", "true", "9007199254740992", "0.30000000000000004", "1.500000000000000000"} {
+	for _, number := range []string{"7", "0", "-0.50", "19.90", "20.0", "true", "9007199254740992", "0.30000000000000004", "1.500000000000000000", "1e-05", "-2.5E+03", "1.0E7"} {
 		checkParsed(t, logfmt, "v="+number, `{"v":`+number+"}")
 	}
-	for _, text := range []string{"007", "+49", "-0", "1e5", "1e-05", "2.5E+03", "1.", "1.2.3", "9007199254740993", "0.12345678901234567891", "9007199254740993.0"} {
+	for _, text := range []string{"007", "+49", "-0", "1e5", "12e-05", "1e-999", "1e+", "1e-5x", "1.", "1.2.3", "9007199254740993", "0.12345678901234567891", "9007199254740993.0"} {
 		checkParsed(t, logfmt, "v="+text, `{"v":"`+text+`"}`)
 	}
 	checkParsed(t, logfmt,

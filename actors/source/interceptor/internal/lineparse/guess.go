@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+
+	"github.com/sluicehq/sluice/internal/encoding/jsonscan"
 )
 
 const (
@@ -30,6 +32,20 @@ func isPlainNumber(text []byte) bool {
 		return false
 	}
 	return len(s)-1 <= surelyExactDigits || fitsDouble(s)
+}
+
+// isScientific reports whether text is a number as programs print very small and large ones: 1e-05,
+// 2.5E+07 or 1.0E7. A hexadecimal id has neither a point nor a sign.
+func isScientific(text []byte) bool {
+	if leadingDigits(strings.TrimPrefix(view(text), "-")) != 1 {
+		return false
+	}
+	at := bytes.IndexAny(text, "eE")
+	if at < 0 || !isPlainNumber(text[:at]) || !bytes.ContainsAny(text[1:], ".+-") || !jsonscan.Valid(text) {
+		return false
+	}
+	x, err := strconv.ParseFloat(view(text), 64)
+	return err == nil && x != 0
 }
 
 // fitsDouble takes a fraction without a sign.

@@ -129,8 +129,8 @@ func isAbsent(text string) bool {
 }
 
 func (w *writer) auto(f *field, text []byte) bool {
-	fits := isPlainNumber(text) && w.fractions.isNumber(f.name, text) || string(text) == "true" || string(text) == "false"
-	if fits {
+	fits := isPlainNumber(text) && w.fractions.isNumber(f.name, text) || isScientific(text)
+	if fits = fits || string(text) == "true" || string(text) == "false"; fits {
 		w.buf = append(w.buf, text...)
 	}
 	return fits
