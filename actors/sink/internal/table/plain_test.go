@@ -70,7 +70,7 @@ func TestPlainJSONGainsColumns(t *testing.T) {
 		},
 		"a string that spells a number or boolean": {
 			{`{"n":200,"b":true,"f":0.5}`, `{"n":200,"b":true,"f":0.5}`},
-			{`{"n":"200","b":"false","f":"-100"}`, `{"n":200,"b":false,"f":-100}`},
+			{`{"n":"200","b":"false","f":"-100"}`, `{"n":200,"b":false,"f":-100.0}`},
 			{`{"n":"0.25"}`, `n to double: {"n":0.25,"b":null,"f":null}`},
 			{`{"n":"01067","b":1,"f":"1.10"}`, `n to text, b to text, f to text: {"n":"01067","b":"1","f":"1.10"}`},
 		},
@@ -84,8 +84,8 @@ func TestPlainJSONGainsColumns(t *testing.T) {
 		},
 		"fractions after whole numbers": {
 			{`{"ms":12,"l":[1]}`, `{"ms":12,"l":[1]}`},
-			{`{"ms":13.0,"l":[1,1.5]}`, `ms to double, l to double: {"ms":13,"l":[1,1.5]}`},
-			{`{"ms":14}`, `{"ms":14,"l":null}`},
+			{`{"ms":13.0,"l":[1,1.5]}`, `ms to double, l to double: {"ms":13.0,"l":[1.0,1.5]}`},
+			{`{"ms":14}`, `{"ms":14.0,"l":null}`},
 			{`{"l":[],"ms":"slow"}`, `ms to text: {"ms":"slow","l":[]}`},
 		},
 		"nested members widen": {
@@ -102,7 +102,7 @@ func TestPlainJSONGainsColumns(t *testing.T) {
 			{`{"n":18446744073709551615,"f":9007199254740993}`, `n to text, f to text: {"n":"18446744073709551615","f":"9007199254740993","big":null}`},
 		},
 		"first types come from the whole batch": {
-			{lines(`{"a":1,"b":9007199254740993,"c":true}`, `{"a":10.0,"b":0.5,"c":1}`), lines(`{"a":1,"b":"9007199254740993","c":"true"}`, `{"a":10,"b":"0.5","c":"1"}`)},
+			{lines(`{"a":1,"b":9007199254740993,"c":true}`, `{"a":10.0,"b":0.5,"c":1}`), lines(`{"a":1.0,"b":"9007199254740993","c":"true"}`, `{"a":10.0,"b":"0.5","c":"1"}`)},
 		},
 		"one widening covers the batch": {
 			{`{"a":1,"b":1}`, `{"a":1,"b":1}`},
@@ -143,7 +143,7 @@ func TestPlainJSONGainsColumns(t *testing.T) {
 func TestATableGrowsForAWholeBatchOfItsOwnRecords(t *testing.T) {
 	s := newSink(t, plainOptions)
 	row := s.landPlain(plainRecord("a", `{"ms":1}`), plainRecord("b", `{"other":1}`), plainRecord("a", `{"ms":1.5,"later":"x"}`))
-	if got, err := s.print(row); got != `{"ms":1,"later":null}` || !strings.Contains(row.Columns.Avro, "double") {
+	if got, err := s.print(row); got != `{"ms":1.0,"later":null}` || !strings.Contains(row.Columns.Avro, "double") {
 		t.Errorf("the row is %s (%v)", got, err)
 	}
 }

@@ -293,7 +293,7 @@ var histories = map[string][]landing{
 	"a Protobuf field gets another type under a new number": {
 		{proto(`int32 a = 1;`), `{"a":1}`, `{"a":1}`},
 		{proto(`reserved 1; double a = 2;`), `{"a":1.5}`, `a to double: {"a":1.5}`},
-		{proto(`int32 a = 1;`), `{"a":2}`, `{"a":2}`},
+		{proto(`int32 a = 1;`), `{"a":2}`, `{"a":2.0}`},
 	},
 	"a Protobuf enum is renamed and becomes a number": {
 		{proto(`E e = 1; enum E { A = 0; B = 1; }`), `{"e":"B"}`, `{"e":"B"}`},
@@ -322,7 +322,7 @@ var histories = map[string][]landing{
 	},
 	"a JSON member is declared after its first values": {
 		{jsonV(`{"type":"integer"}`), `{"w":1.5}`, `{"v":null} {"w":1.5}`},
-		{jsonSchema(`{"properties":{"w":{"type":"number"},"x":{"type":"number"}}}`), `{"w":2}`, `w to double: {"v":null,"w":2,"x":null}`},
+		{jsonSchema(`{"properties":{"w":{"type":"number"},"x":{"type":"number"}}}`), `{"w":2}`, `w to double: {"v":null,"w":2.0,"x":null}`},
 		{jsonV(`{"type":"integer"}`), `{"w":1.5}`, `{"v":null,"w":1.5,"x":null}`},
 	},
 	"JSON numbers keep their digits": {
@@ -360,7 +360,7 @@ var histories = map[string][]landing{
 		{avroV(`["int","bytes"]`), `{"v":"/w=="}`, `{"v":"{'bytes':'/w=='}"}`},
 	},
 	"a JSON number may also be a string": {
-		{jsonV(`{"type":"number"}`), `{"v":1}`, `{"v":1}`},
+		{jsonV(`{"type":"number"}`), `{"v":1}`, `{"v":1.0}`},
 		{jsonV(`{"type":["number","string"]}`), `{"v":"NaN"}`, `v to text: {"v":"NaN"}`},
 	},
 	"an object among other JSON types gains properties": {
