@@ -14,7 +14,6 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/catalog"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/datafile"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
-	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
 	"github.com/sluicehq/sluice/actors/sink/internal/widen"
 	"github.com/sluicehq/sluice/internal/period"
 )
@@ -194,22 +193,16 @@ func (w *Widener) checkOutputs(ctx context.Context, t *catalog.Table) (gone erro
 // converter reads files as rows of a goal's schema.
 type converter struct {
 	goal *Goal
-	ids  map[string][]int   // see Search.Find
-	from map[string]*reader // by the text of those
+	ids  map[string][]int            // see Search.Find
+	from map[string]*rows.Conversion // by the text of those
 	row  []byte
 
 	onRows func(f iceberg.DataFile, position int64)
 	onFile func(iceberg.DataFile)
 }
 
-// reader is for the files with one set of former ids.
-type reader struct {
-	*rows.Conversion
-	schema *parquet.Schema
-}
-
 func newConverter(goal *Goal, ids map[string][]int) *converter {
-	return &converter{goal: goal, ids: ids, from: map[string]*reader{}, onRows: func(iceberg.DataFile, int64) {}, onFile: func(iceberg.DataFile) {}}
+	return &converter{goal: goal, ids: ids, from: map[string]*rows.Conversion{}, onRows: func(iceberg.DataFile, int64) {}, onFile: func(iceberg.DataFile) {}}
 }
 
 func (c *converter) moved() (values int64) {
@@ -233,11 +226,11 @@ func (c *converter) write(ctx context.Context, to datafile.Target, t *catalog.Ta
 }
 
 func (c *converter) read(ctx context.Context, t *catalog.Table, f iceberg.DataFile, wanted func(int64) bool, visit func(int64, []byte) error) error {
-	r, err := c.readerOf(c.ids[f.FilePath()])
+	r, err := c.conversionOf(c.ids[f.FilePath()])
 	if err != nil {
 		return err
 	}
-	err = datafile.Read(ctx, t.Files, f, r.schema, wanted, func(position int64, row []byte) (err error) {
+	err = datafile.Read(ctx, t.Files, f, r.Parquet, wanted, func(position int64, row []byte) (err error) {
 		if position%rowsPerReport == 0 {
 			c.onRows(f, position)
 		}
@@ -255,27 +248,23 @@ func (c *converter) read(ctx context.Context, t *catalog.Table, f iceberg.DataFi
 
 // conversionError marks an error as one that would only repeat.
 func conversionError(err error) error {
-	if _, inexact := errors.AsType[*widen.InexactError](err); inexact {
+	if _, inexact := errors.AsType[*widen.InexactError](err); inexact || isUnreadable(err) {
 		return err
 	}
 	return fmt.Errorf("%w, which is %w", err, datafile.ErrUnsupported)
 }
 
-func (c *converter) readerOf(ids []int) (_ *reader, err error) {
+func (c *converter) conversionOf(ids []int) (*rows.Conversion, error) {
 	key := fmt.Sprint(ids)
 	if r := c.from[key]; r != nil {
 		return r, nil
 	}
-	r := new(reader)
-	r.Conversion, err = c.goal.Widened.Conversion(c.goal.Schema.Fields(), ids)
+	r, err := c.goal.Widened.Conversion(c.goal.Schema.Fields(), ids)
 	if err != nil {
 		return nil, conversionError(err)
 	}
-	r.schema, err = datafile.SchemaOf(iceberg.NewSchema(0, r.From...))
-	if err == nil {
-		c.from[key] = r
-	}
-	return r, err
+	c.from[key] = r
+	return r, nil
 }
 
 // Convert is for data files that t does not have yet. It writes those again that were made before

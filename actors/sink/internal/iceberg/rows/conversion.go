@@ -9,14 +9,17 @@ import (
 
 	"github.com/apache/iceberg-go"
 
+	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/datafile"
+	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
 	"github.com/sluicehq/sluice/actors/sink/internal/widen"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 
 // Conversion makes rows with former field ids into rows with the current ones. It is not safe for concurrent use.
 type Conversion struct {
-	// From has the columns of the rows that Append takes.
-	From []iceberg.NestedField
+	// From and Parquet have the columns of the rows that Append takes.
+	From    []iceberg.NestedField
+	Parquet *parquet.Schema
 
 	widened   Widened
 	ids       []int
@@ -33,6 +36,9 @@ type Conversion struct {
 func (w Widened) Conversion(fields []iceberg.NestedField, ids []int) (_ *Conversion, err error) {
 	c := &Conversion{widened: w, ids: ids}
 	c.From = c.formerFields(fields, nil)
+	if c.Parquet, err = datafile.SchemaOf(iceberg.NewSchema(0, c.From...)); err != nil { // also for a type that has no datum
+		return nil, err
+	}
 	if at := indexOf(fields, FilledColumn); at >= 0 && !fields[at].Required && fields[at].Type.Equals(iceberg.StringType{}) {
 		c.beforeFilled = rowType(fields).Fields[:at]
 	}

@@ -53,6 +53,7 @@ func TestAColumnWidensUnderItsName(t *testing.T) {
 		{logical("long", "timestamp-millis"), "long", "9007199254740993000", `v="9007199254740993000"`, "v string, …"},
 		{logical("int", "time-millis"), "int", "20", `v="00:00:00.020000"`, "v string, …"},
 		{`{"type":"array","items":"int"}`, `{"type":"array","items":"double"}`, "[0.5]", "v=[0.5]", "v list<double>, …"},
+		{`{"type":"map","values":"int"}`, `{"type":"map","values":"double"}`, `{"a":0.5}`, `v={"a":0.5}`, "v map<string, double>, …"},
 		{`{"type":"map","values":"int"}`, `{"type":"map","values":"long"}`, `{"a":1}`, `v={"a":1}`, "v map<string, long>, …"},
 	} {
 		t.Run(c.first+" to "+c.then, func(t *testing.T) {
@@ -134,6 +135,17 @@ func TestAColumnWidensForTheRecordThatBringsIt(t *testing.T) {
 	write := withSchemas(t, s, version("a"), version("b"))
 	s.mustLand(write(1, `{"a":18446744073709551616}`), `a="18446744073709551616"`)
 	s.mustLand(write(2, `{"b":18446744073709551616}`), `b="18446744073709551616"`)
+}
+
+func TestOneWideningDoesForAWholeBatch(t *testing.T) {
+	s := appends(t)
+	s.mustLand(`{"a":1,"b":1}`, "a=1 b=1")
+	_, err := s.row(message{body: `{"a":0.5}`}, message{body: `{"a":"x","b":0.5}`})
+	s.must(err)
+	s.mustHave("a string, b double, …")
+	if retired := s.widened.Retired(s.schema); len(retired) != 2 {
+		t.Errorf("the retired field ids are %v, want one of each column", retired)
+	}
 }
 
 func TestALayoutStaysWhileNothingChanges(t *testing.T) {

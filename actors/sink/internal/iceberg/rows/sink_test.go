@@ -12,6 +12,7 @@ import (
 
 	"github.com/apache/iceberg-go"
 
+	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/datafile"
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/schema/datum"
@@ -179,7 +180,9 @@ func (s *sink) widen(w *table.Widening) {
 	retired := s.widened.Retired(wider.Schema)
 	s.must(checkEvolution(s.schema, wider.Schema, s.lastID, retired))
 	_, err = s.widened.Conversion(wider.Schema.Fields(), scalarIDs(s.schema.Fields()))
-	s.must(err)
+	if !errors.Is(err, datafile.ErrUnsupported) { // a map by ints
+		s.must(err)
+	}
 	s.store(wider.Schema, wider.Mapping)
 }
 
