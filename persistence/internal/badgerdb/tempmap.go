@@ -80,17 +80,5 @@ func (r TempMapReader) Get(key []byte, visit func(value []byte) error) error {
 	return item.Value(visit)
 }
 
-// Scan visits the values of the keys that begin with prefix.
-func (r TempMapReader) Scan(prefix []byte, visit func(value []byte) error) error {
-	it := r.txn.NewIterator(badger.IteratorOptions{Prefix: prefix})
-	defer it.Close()
-	for it.Rewind(); it.Valid(); it.Next() {
-		if err := it.Item().Value(visit); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // Close ends the reader.
 func (r TempMapReader) Close() { r.txn.Discard() }

@@ -32,10 +32,9 @@ func TestAnEncryptedTempMapHasNoPlainTextAndLeavesNothing(t *testing.T) {
 	r := s.Read()
 	must(r.Get([]byte("a1"), count))
 	must(r.Get([]byte("b1"), count))
-	must(r.Scan(nil, count))
 	r.Close()
-	if visits != 2 {
-		t.Errorf("%d visits, want b1 twice", visits)
+	if visits != 1 {
+		t.Errorf("%d visits, want only b1", visits)
 	}
 	files, _ := filepath.Glob(dir + "/*")
 	for _, file := range files {
