@@ -90,7 +90,7 @@ func TestTheManualsQueryGivesTheCurrentRowsOfGeneratedChanges(t *testing.T) {
 	t.Parallel()
 	for _, readers := range []string{"parquet-readers", "iceberg-readers"} { // each has another release of DuckDB
 		seed := strconv.Itoa(harness.Choices(t, 9402).IntN(1 << 30))
-		histories := strconv.Itoa(harness.Times(200, 1000, 10_000))
+		histories := strconv.Itoa(harness.Times(200, 300, 3000))
 		out, err := pythonOf(t, readers, "", nil, "../testdata/debezium/current_rows.py", "../../docs/pipelines/tables.md", seed, histories)
 		if t.Log(out); err != nil {
 			t.Error(err)

@@ -24,7 +24,8 @@ LONG = {
     "sizes": (pa.list_(pa.int32()), lambda n: [95, n], list(UNCHANGED.encode())),
     "labels": (pa.map_(pa.string(), pa.string()), lambda n: [("n", str(n))], [(UNCHANGED, UNCHANGED)]),
     "pairs": (pa.string(), lambda n: json.dumps({"n": n}), json.dumps({UNCHANGED: UNCHANGED})),
-    "shape": (pa.struct({"wkb": pa.binary(), "srid": pa.int32()}), lambda n: {"wkb": b"%d" % n, "srid": 1}, {"wkb": UNCHANGED.encode(), "srid": None}),
+    "shape": (pa.struct({"wkb": pa.binary(), "srid": pa.int32(), "extensions": pa.string()}),
+              lambda n: {"wkb": b"%d" % n, "srid": 1, "extensions": None}, {"wkb": UNCHANGED.encode()}),
 }
 SCHEMA = pa.schema({"id": pa.int32(), "version": pa.int32()} | {name: kind for name, (kind, _, _) in LONG.items()} | {
     "_op": pa.string(), "_source": pa.string(), "_partition": pa.int32(), "_offset": pa.int64(), "_timestamp": pa.timestamp("ms")})
@@ -42,6 +43,7 @@ class History:
         self.rows = {}  # by table and id
         self.version, self.ms, self.position = 0, 1_800_000_000_000, 95
         self.partitions, self.now, self.sent = 1, 0, []
+        self.truncated = 0  # the time of the last TRUNCATE
         self.read_until = 0  # the time that the rows of the last snapshot have
         self.unflushed = []  # what Debezium sends again after a crash
         for key in rnd.sample([(table, id_) for table in TABLES for id_ in IDS], 4):
@@ -84,6 +86,8 @@ class History:
     def send(self, op, key, row, ms=None):
         if not ms and self.waits and self.partitions == 1:
             ms = self.ms - self.rnd.choice([0, 0, 1000])
+        if op == "t":  # two of them get the table's lock in the order in which they began
+            ms = self.truncated = max(ms or self.ms, self.truncated)
         event = row | {"id": key[1], "_op": op, "_source": self.source(key[0], ms or self.ms)}
         if op == "r" and self.incremental:
             event["_source"] = json.dumps(json.loads(event["_source"]) | {"lsn": None})
