@@ -52,7 +52,8 @@ type Backend interface {
 	// rec.Length is durably gone when it returns, or at least never published; without,
 	// every Write is kept. It leaves alone another file that has taken the name.
 	// Nothing is appended to a recovered file. With Location.Portable a published file stays
-	// whole: rec may be from an older copy of the cluster. See also CommitMarker.
+	// whole: rec may be from an older copy of the cluster. So it does with rec.Renaming: a wider
+	// column may have made it longer. See also CommitMarker.
 	Recover(rec Record) (Recovered, error)
 
 	// Close releases what the backend holds, and changes no file.

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"path"
 	"slices"
 	"strings"
@@ -239,9 +238,7 @@ func (o *outputWriter) Write(p []byte) (int, error) {
 func (s *files) recoverOutput(key string, rows *Record) (settled bool, err error) {
 	out := *rows.Output
 	out.Process = ProcessID // it is complete, or made again from its rows, so no tail needs saving
-	whole := out
-	whole.Length = math.MaxInt64 // it needs no truncation, and a published one may have been rewritten to a larger file
-	found, err := s.stores.recover(whole)
+	found, err := s.stores.recover(out)
 	switch {
 	case err != nil:
 		return false, err

@@ -265,7 +265,7 @@ const noLimit = 1<<63 - 1
 
 // limit is the length to which Recover truncates the file of rec, which has that name now. It saves the rest.
 func (b *backend) limit(ctx context.Context, rec file.Record, name string) (int64, error) {
-	if !b.Replays || b.Portable && name == rec.Final {
+	if !b.Replays || (b.Portable || rec.Renaming) && name == rec.Final {
 		return noLimit, nil
 	}
 	if b.Portable { // its files are committed whole, and have no marks

@@ -26,7 +26,7 @@ func (b *backend) Recover(rec file.Record) (file.Recovered, error) {
 	}
 	marked, hasMarks := markedLength(root, name)
 	rec.Length = max(rec.Length, marked)
-	if info.Size() <= rec.Length || !b.Replays || b.Portable && name == rec.Final {
+	if info.Size() <= rec.Length || !b.Replays || (b.Portable || rec.Renaming) && name == rec.Final {
 		return file.Recovered{Path: name, Size: info.Size()}, nil
 	}
 	if !hasMarks && !b.Portable {
