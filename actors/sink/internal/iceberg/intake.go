@@ -42,7 +42,7 @@ func makerOf(t *catalog.Table, set *settings, lastID int) (*rows.Maker, error) {
 		return nil, err
 	}
 	maker := f.newMaker(set)
-	if err := maker.Use(t.Schema(), lastID, t.Spec(t.DefaultSpecID), t.Properties[columnsProperty]); err != nil {
+	if err := maker.Use(t.Schema(), lastID, t.Spec(t.DefaultSpecID), t.Properties[rows.MappingProperty]); err != nil {
 		maker.Close()
 		return nil, err
 	}
@@ -54,11 +54,11 @@ func (in *intake) follow(t *catalog.Table) error {
 	old := in.table
 	in.table, in.needs = t, nil
 	if old == t || old != nil && old.UUID == t.UUID && old.CurrentSchemaID == t.CurrentSchemaID && old.LastColumnID == t.LastColumnID &&
-		old.DefaultSpecID == t.DefaultSpecID && old.Properties[columnsProperty] == t.Properties[columnsProperty] {
+		old.DefaultSpecID == t.DefaultSpecID && old.Properties[rows.MappingProperty] == t.Properties[rows.MappingProperty] {
 		return nil
 	}
 	in.schema = t.Schema()
-	err := in.maker.Use(in.schema, t.LastColumnID, t.Spec(t.DefaultSpecID), t.Properties[columnsProperty])
+	err := in.maker.Use(in.schema, t.LastColumnID, t.Spec(t.DefaultSpecID), t.Properties[rows.MappingProperty])
 	if err != nil {
 		in.table = nil
 	}
@@ -77,7 +77,7 @@ func (in *intake) evolve(ctx context.Context, to catalog.Catalog) (changed bool,
 	if in.needs.Schema != in.schema {
 		change.Schema = in.needs.Schema
 	}
-	for property, value := range map[string]string{columnsProperty: in.needs.Mapping, formatProperty: in.format.String(), ownerProperty: in.topic} {
+	for property, value := range map[string]string{rows.MappingProperty: in.needs.Mapping, formatProperty: in.format.String(), ownerProperty: in.topic} {
 		if value != "" && in.table.Properties[property] != value {
 			change.Properties[property] = value
 		}

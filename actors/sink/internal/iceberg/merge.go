@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/catalog"
+	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
 	"github.com/sluicehq/sluice/actors/sink/internal/widen"
 	"github.com/sluicehq/sluice/internal/text/plural"
@@ -62,7 +63,7 @@ func (s *sink) mergesOf(ctx context.Context, name, column string) ([]*table.Wide
 // adviseOn shows the second columns of a table. One that cannot be used says so when it gets a record.
 func (s *sink) adviseOn(ctx context.Context, name string) {
 	t, err := s.committer.tables.get(ctx, name)
-	if err != nil || t.Properties[columnsProperty] == "" {
+	if err != nil || t.Properties[rows.MappingProperty] == "" {
 		return
 	}
 	maker, err := makerOf(t, s.set, t.LastColumnID)

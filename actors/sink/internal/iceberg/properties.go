@@ -12,9 +12,8 @@ import (
 
 // Table properties that all sinks share. persistence/FORMAT.md describes these and those of a writer.
 const (
-	ownerProperty   = "sluice.topic" // the topic that has the name
-	formatProperty  = "sluice.format"
-	columnsProperty = "sluice.columns"
+	ownerProperty  = "sluice.topic" // the topic that has the name
+	formatProperty = "sluice.format"
 	// replacesProperty is the operator's word that the earlier table of this name, with that UUID, was dropped.
 	replacesProperty = "sluice.replaces"
 )

@@ -213,7 +213,7 @@ func (r *router) create(ctx context.Context, in *intake, from first) error {
 	}
 	properties := map[string]string{
 		formatProperty:                    in.format.String(),
-		columnsProperty:                   in.maker.InitialMapping(),
+		rows.MappingProperty:              in.maker.InitialMapping(),
 		"write.parquet.compression-codec": "zstd",
 	}
 	if in.topic != "" {

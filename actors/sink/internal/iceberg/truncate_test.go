@@ -5,6 +5,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/apache/iceberg-go"
+
+	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/catalog"
+	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
 )
 
 // shards sends Debezium's events of several source tables. Each has a later place than the one before.
@@ -71,6 +76,33 @@ func TestATruncationKeepsTheRowsOfATopicThatSharesItsTable(t *testing.T) {
 	s.has("", "a", "b")
 	s.truncate(shardA)
 	s.has("", "b")
+}
+
+// A table of an earlier release may have a field of that name, so that the record column gets another.
+func TestATruncationIgnoresAFieldWithTheNameOfItsColumn(t *testing.T) {
+	s := newShards(t, "t")
+	s.send("c", shardA, keyOfID(1), shardB)
+	s.send("c", shardB, keyOfID(2), shardA)
+	s.has("", shardA, shardB)
+	s.node.Abandon()
+	table := s.load("t")
+	fields := table.Schema().Fields()
+	for i, f := range fields {
+		switch f.Name {
+		case "v":
+			fields[i].Name = rows.SourceTableColumn
+		case rows.SourceTableColumn:
+			fields[i].Name += "_2"
+		}
+	}
+	renamed := iceberg.NewSchemaWithIdentifiers(0, table.Schema().IdentifierFieldIDs, fields...)
+	_, err := s.catalog.Commit(t.Context(), table, catalog.Change{Schema: renamed})
+	s.must(err)
+
+	s.node = s.start()
+	s.truncate(shardA)
+	s.node.commit()
+	s.expect("t", rows.SourceTableColumn+"_2", shardB)
 }
 
 func TestATruncationGoesByWhereARowHasMoved(t *testing.T) {

@@ -182,7 +182,7 @@ func (r *widening) goal(t *catalog.Table) (maintain.Goal, error) {
 	r.columns = wider.Columns
 	return maintain.Goal{
 		Schema: wider.Schema, Widened: wider.Widened, Sources: wider.Sources,
-		Properties: map[string]string{columnsProperty: wider.Mapping},
+		Properties: map[string]string{rows.MappingProperty: wider.Mapping},
 	}, err
 }
 

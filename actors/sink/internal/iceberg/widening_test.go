@@ -610,7 +610,7 @@ func TestAMergeGivesAColumnTheValuesOfItsSecond(t *testing.T) {
 	n.commit()
 	table := r.load("t")
 	first, _ := table.Schema().FindFieldByName("v")
-	_, err := r.catalog.Commit(t.Context(), table, catalog.Change{Properties: map[string]string{columnsProperty: fmt.Sprintf(olderMapping, first.ID, second.ID)}})
+	_, err := r.catalog.Commit(t.Context(), table, catalog.Change{Properties: map[string]string{rows.MappingProperty: fmt.Sprintf(olderMapping, first.ID, second.ID)}})
 	r.must(err)
 
 	n = r.start()

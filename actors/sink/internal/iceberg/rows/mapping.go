@@ -18,6 +18,15 @@ const (
 	deflatedPrefix  = "deflate:"
 )
 
+// MappingProperty is the table property that has Layout.Mapping.
+const MappingProperty = "sluice.columns"
+
+// RecordColumnID returns the field id of the record column that was made for a name, or 0.
+func RecordColumnID(properties map[string]string, name string) (int, error) {
+	m, err := parseMapping(properties[MappingProperty])
+	return m.Columns[name], err
+}
+
 // mapping says which field fills which column. Its text is JSON, or deflatedPrefix and that in base64.
 type mapping struct {
 	// Table is table.Columns.Stored, which has a version.

@@ -34,7 +34,16 @@ func projection(t *catalog.Table, columns []iceberg.NestedField) (*parquet.Schem
 	fields := make([]iceberg.NestedField, len(columns))
 	for i, column := range columns {
 		column.ID = t.LastColumnID + 1 + i // which no file of t has, so it is null
-		if own, ok := t.Schema().FindFieldByName(column.Name); ok && (column.Name != rows.SourceTableColumn || own.Type.Equals(column.Type)) {
+		own, ok := t.Schema().FindFieldByName(column.Name)
+		if column.Name == rows.SourceTableColumn { // it may be renamed, or a field of the rows may have had the name first
+			id, err := rows.RecordColumnID(t.Properties, column.Name)
+			if err != nil {
+				return nil, err
+			}
+			own, ok = t.Schema().FindFieldByID(id)
+			ok = ok && own.Type.Equals(column.Type)
+		}
+		if ok {
 			column.ID = own.ID
 		}
 		fields[i] = column
