@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/published"
 	"github.com/sluicehq/sluice/actors/sink/internal/refusal"
+	"github.com/sluicehq/sluice/actors/sink/internal/rewrite"
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
 	"github.com/sluicehq/sluice/actors/sink/internal/widen"
 	"github.com/sluicehq/sluice/internal/task"
@@ -127,6 +128,11 @@ func (w *widener) stop(grace time.Duration) {
 
 // deliver is Deliver for tables that evolve.
 func (w *widener) deliver(ctx context.Context, batch *api.Batch) error {
+	if strings.HasPrefix(batch.Origin, rewrite.LettersOrigin) {
+		w.mu.Lock()
+		w.tables.ForgetRefusals()
+		w.mu.Unlock()
+	}
 	// Each round settles a column or more, and a record needs one for its table and one for its lake.
 	for range 2*batch.Len() + 8 {
 		if err := w.awaitTurn(ctx, batch); err != nil {

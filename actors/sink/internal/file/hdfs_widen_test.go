@@ -22,6 +22,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/file/local"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/published"
 	"github.com/sluicehq/sluice/actors/sink/internal/refusal"
+	"github.com/sluicehq/sluice/actors/sink/internal/rewrite"
 	"github.com/sluicehq/sluice/actors/sink/internal/widen"
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -286,6 +287,29 @@ func TestALakeAboveTheLimitMakesADeadLetterAndSaysWhy(t *testing.T) {
 		l.commit(t, l.sink)
 		l.restart()
 		l.expect("*", "long: 1 2")
+	})
+}
+
+func TestARedriveWidensOnceAForeignFileIsGone(t *testing.T) {
+	inLake(t, nil, func(t *testing.T, l *testLake) {
+		l.publish(`{"n":1}`)
+		content, err := os.ReadFile(l.glob("*.parquet")[0])
+		l.must(err)
+		foreign := filepath.Join(l.dir, "FlumeData-01234567.1700000000000-abcdefgh.parquet")
+		l.must(os.WriteFile(foreign, bytes.ReplaceAll(content, []byte("sluice version"), []byte("others version")), 0o644))
+		l.must(l.offer(batchOf(`{"n":0.5}`)))
+		l.expectHealth("move that file out of the lake")
+
+		l.must(os.Remove(foreign))
+		letter := batchOf(`{"n":0.5}`)
+		letter.Origin = rewrite.LettersOrigin + "t/0"
+		l.must(l.offer(letter))
+		if len(l.letters) != 1 {
+			t.Errorf("dead letters %q, want only the first", l.letters)
+		}
+		l.commit(t, l.sink)
+		l.restart()
+		l.expect("*", "double: 0.5 1")
 	})
 }
 

@@ -27,7 +27,6 @@ type intake struct {
 	// needs is the layout of the last row of this batch, or nil.
 	needs *rows.Layout
 
-	refused bool // maker has refused a widening
 	misfits table.Misfits
 }
 

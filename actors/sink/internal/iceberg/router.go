@@ -250,7 +250,6 @@ func (r *router) answer(ctx context.Context, in *intake, job *table.Widening) er
 	if why, refused := errors.AsType[maintain.Refusal](err); refused {
 		r.status.log.Warn("a table cannot be rewritten, so records that need wider columns are dead letters", "table", in.name, "columns", job.Describe(nil), "err", why)
 		in.maker.Refuse(job, why)
-		in.refused = true
 		return nil
 	}
 	return inTable(in.name, err)
@@ -259,10 +258,7 @@ func (r *router) answer(ctx context.Context, in *intake, job *table.Widening) er
 // forgetRefusals lets a redrive try again, since the operator may have removed their cause.
 func (r *router) forgetRefusals() {
 	for _, in := range r.byName {
-		if in.refused {
-			in.maker.Close()
-			in.maker, in.table, in.refused = in.format.newMaker(r.set), nil, false
-		}
+		in.maker.ForgetRefusals()
 	}
 }
 

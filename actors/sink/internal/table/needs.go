@@ -217,12 +217,20 @@ func (s *Set) apply(t *table, change *widen.Change) {
 	}
 }
 
-// Refuse makes a *Misfit of each record that needs a rewrite of one of w's columns, for as long as
-// s lasts. why names the remedy.
+// Refuse makes a *Misfit of each record that needs a rewrite of one of w's columns, until
+// ForgetRefusals. why names the remedy.
 func (s *Set) Refuse(w *Widening, why error) {
 	for _, change := range w.Changes {
 		s.refused[refusalKey{w.Table, strings.Join(change.Path, ".")}] = why
 	}
 	s.seconds = nil
 	clear(s.plans)
+}
+
+// ForgetRefusals precedes a redrive, since the operator may have removed their cause.
+func (s *Set) ForgetRefusals() {
+	if len(s.refused) > 0 {
+		clear(s.refused)
+		clear(s.plans)
+	}
 }

@@ -123,8 +123,11 @@ func (w *Wider) apply(fields []iceberg.NestedField, record *table.Column, path [
 	return fields
 }
 
-// Refuse makes the records that need w dead letters, for as long as the Maker lasts.
+// Refuse makes the records that need w dead letters, until ForgetRefusals.
 func (m *Maker) Refuse(w *table.Widening, why error) { m.set.Refuse(w, why) }
+
+// ForgetRefusals is table.Set.ForgetRefusals.
+func (m *Maker) ForgetRefusals() { m.set.ForgetRefusals() }
 
 // Merges is table.Set.Merges for the table of the last Use.
 func (m *Maker) Merges(column string) ([]*table.Widening, error) { return m.set.Merges(column) }
