@@ -238,8 +238,7 @@ func (w *widener) survey(ctx context.Context, job *widening) error {
 	limit := w.parquet.MaxRewriteBytes()
 	files := w.filesOf(job)
 	found, err := files.Survey(ctx, &job.Widening, limit)
-	for inexact := (*widen.InexactError)(nil); errors.As(err, &inexact); {
-		job.Widen(inexact) // a file is wider still
+	for inexact := (*widen.InexactError)(nil); errors.As(err, &inexact) && job.Widen(inexact); { // a file is wider still
 		found, err = files.Survey(ctx, &job.Widening, limit)
 	}
 	if errors.Is(err, published.ErrCannotReplace) {

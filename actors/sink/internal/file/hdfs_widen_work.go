@@ -102,8 +102,7 @@ func (w *widener) conclude(attempt *widening, err error) (idle bool, _ error) {
 	switch {
 	case job.version != attempt.version:
 		err = nil // the next attempt has the later changes too
-	case isInexact:
-		job.Widen(inexact)
+	case isInexact && job.Widen(inexact):
 		job.found = nil
 		err = w.accept(job)
 	case err == nil:

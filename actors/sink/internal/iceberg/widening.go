@@ -97,7 +97,10 @@ func (r *widening) run(ctx context.Context) error {
 		case errors.Is(err, catalog.ErrNoTable), errors.Is(err, rows.ErrNoColumn):
 			return fmt.Errorf("%w: %w", catalog.ErrConflict, err)
 		case isInexact:
-			err = r.widenFurther(inexact)
+			if !r.job.Widen(inexact) { // which may be of a column that has widened earlier
+				return maintain.Refuse(fmt.Errorf("%w; write the topic to a new table", inexact))
+			}
+			continue
 		case errors.Is(err, catalog.ErrConflict):
 			err = conflictRetry.Wait(ctx, conflicts)
 			conflicts++
@@ -111,20 +114,6 @@ func (r *widening) run(ctx context.Context) error {
 			return err
 		}
 	}
-}
-
-// widenFurther follows a stored value that its column would change. That may be a column which has widened earlier.
-func (r *widening) widenFurther(inexact *widen.InexactError) error {
-	at := slices.IndexFunc(r.job.Changes, func(c widen.Change) bool { return slices.Equal(c.Path, inexact.Path) })
-	switch {
-	case at < 0:
-		r.job.Changes = append(r.job.Changes, widen.Change{Path: inexact.Path, To: inexact.To})
-	case r.job.Changes[at].To == inexact.To: // or this would never end
-		return maintain.Refuse(fmt.Errorf("%w; write the topic to a new table", inexact))
-	default:
-		r.job.Widen(inexact)
-	}
-	return nil
 }
 
 func (r *widening) attempt(ctx context.Context) error {

@@ -28,3 +28,16 @@ func TestProgressNamesTheColumnsAndTheSizeLimit(t *testing.T) {
 		t.Errorf("above the limit: %v", err)
 	}
 }
+
+func TestAWideningSaysWhenItCannotGetWider(t *testing.T) {
+	w := table.Widening{Changes: []widen.Change{{Path: []string{"id"}, To: widen.Type{Kind: datum.Double}}}, Promotion: true}
+	for _, column := range []string{"id", "other"} {
+		inexact := &widen.InexactError{Path: []string{column}, To: widen.Text}
+		if first, again := w.Widen(inexact), w.Widen(inexact); !first || again {
+			t.Errorf("%s widens: %t, and then %t", column, first, again)
+		}
+	}
+	if got := w.Describe(nil); !strings.Contains(got, "id to text") || !strings.Contains(got, "other to text") || w.Promotion {
+		t.Errorf("got %q, and Promotion %t", got, w.Promotion)
+	}
+}

@@ -26,14 +26,18 @@ func (w *Widening) Error() string {
 	return "the table needs wider columns: " + strings.Join(columns, ", ")
 }
 
-// AsText makes a column one of text. Set.Accept must follow.
-func (w *Widening) AsText(path []string) { w.Widen(&widen.InexactError{Path: path, To: widen.Text}) }
-
-// Widen answers the error of a rewrite. Set.Accept must follow.
-func (w *Widening) Widen(inexact *widen.InexactError) {
-	for i := range w.Changes {
-		if slices.Equal(w.Changes[i].Path, inexact.Path) {
-			w.Changes[i].To, w.Promotion = inexact.To, false
-		}
+// Widen answers the error of a rewrite, whose column w may lack. Set.Accept must follow. It reports
+// false if w asks for that type already, so that the next rewrite would fail alike.
+func (w *Widening) Widen(inexact *widen.InexactError) bool {
+	at := slices.IndexFunc(w.Changes, func(c widen.Change) bool { return slices.Equal(c.Path, inexact.Path) })
+	switch {
+	case at < 0:
+		w.Changes = append(w.Changes, widen.Change{Path: inexact.Path, To: inexact.To})
+	case w.Changes[at].To == inexact.To:
+		return false
+	default:
+		w.Changes[at].To = inexact.To
 	}
+	w.Promotion = false
+	return true
 }
