@@ -12,7 +12,6 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
 	"github.com/sluicehq/sluice/actors/sink/internal/widen"
 	"github.com/sluicehq/sluice/internal/pipeline/tablestatus"
-	"github.com/sluicehq/sluice/internal/text/plural"
 )
 
 const (
@@ -20,7 +19,6 @@ const (
 	quietRewrite = time.Second
 	// logProgressEvery is how often the log hears of a long one.
 	logProgressEvery = 10 * time.Second
-	secondsNamedMax  = 3
 )
 
 // lakeStatus tells the operator of a lake's columns. The lake is on the sink's board only while there
@@ -80,7 +78,7 @@ func (s *lakeStatus) publish(now time.Time) *api.Problem {
 	if s.progress != nil && now.Sub(s.since) >= quietRewrite {
 		progress = s.progress.String()
 	}
-	warnings := slices.Concat(s.misfits.Warnings(now), []string{s.describeSeconds(), s.warning})
+	warnings := slices.Concat(s.misfits.Warnings(now), []string{widen.MergeAdvice(s.agent, s.sink, s.seconds), s.warning})
 	warning := strings.Join(slices.DeleteFunc(warnings, func(text string) bool { return text == "" }), "; ")
 	if progress+warning == "" {
 		s.board.Remove(s.lake)
@@ -88,14 +86,6 @@ func (s *lakeStatus) publish(now time.Time) *api.Problem {
 		s.board.Update(s.lake, func(t *tablestatus.Status) { t.Progress, t.Warning = progress, warning })
 	}
 	return s.problem
-}
-
-func (s *lakeStatus) describeSeconds() string {
-	if len(s.seconds) == 0 {
-		return ""
-	}
-	return fmt.Sprintf("values lie in a second column (%s), where a query by their field's name misses them; run %s",
-		plural.Some(s.seconds, secondsNamedMax), widen.MergeCommand(s.agent, s.sink, s.seconds[0]))
 }
 
 func (s *lakeStatus) close() {

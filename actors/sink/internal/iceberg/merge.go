@@ -10,10 +10,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
 	"github.com/sluicehq/sluice/actors/sink/internal/widen"
-	"github.com/sluicehq/sluice/internal/text/plural"
 )
-
-const secondsNamedMax = 3
 
 var _ widen.Merger = (*sink)(nil)
 
@@ -71,10 +68,5 @@ func (s *sink) adviseOn(ctx context.Context, name string) {
 		return
 	}
 	defer maker.Close()
-	advice := ""
-	if seconds := maker.SecondColumns(); len(seconds) > 0 {
-		advice = fmt.Sprintf("values lie in a second column (%s), where a query by their field's name misses them; run %s",
-			plural.Some(seconds, secondsNamedMax), widen.MergeCommand(s.env.Agent, s.env.Name, seconds[0]))
-	}
-	s.board.Advise(name, advice)
+	s.board.Advise(name, widen.MergeAdvice(s.env.Agent, s.env.Name, maker.SecondColumns()))
 }

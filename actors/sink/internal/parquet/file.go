@@ -42,9 +42,6 @@ func Open(file io.ReaderAt, size int64) (*File, error) {
 // Type is that of the rows as they are stored: an enum, JSON and a time as text are Strings, and a decimal is Bytes.
 func (f *File) Type() *datum.Type { return f.typ }
 
-// Rows is the number of rows.
-func (f *File) Rows() int64 { return f.reader.Rows() }
-
 // Mark returns that of the Edit which has made the file, or "".
 func (f *File) Mark() string {
 	for _, pair := range f.reader.footer.KeyValueMetadata {

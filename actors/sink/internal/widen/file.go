@@ -54,9 +54,6 @@ func (f *File) Changes() bool { return f.whole.Changes() && f.file.Mark() != f.m
 // Type is that of the rows which Rewrite writes. See parquet.File.Type.
 func (f *File) Type() *datum.Type { return f.whole.To() }
 
-// Rows is the number of rows.
-func (f *File) Rows() int64 { return f.file.Rows() }
-
 // Moved is Converter.Moved for the last Rewrite.
 func (f *File) Moved() int64 { return f.moved }
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+
+	"github.com/sluicehq/sluice/internal/text/plural"
 )
 
 // Merger is a sink whose tables may have second columns, such as NAME_2.
@@ -25,7 +27,13 @@ type Merged struct {
 // ErrNoTable is the answer of a sink whose records do not decide on its columns.
 var ErrNoTable = errors.New("it keeps no table whose columns follow the records: name an iceberg sink, or an hdfs sink with the parquet serializer and no schema")
 
-// MergeCommand returns the command that calls Merger.Merge.
-func MergeCommand(agent, sink, column string) string {
-	return fmt.Sprintf("sluice table merge %s %s %s", agent, sink, column)
+const secondsNamedMax = 3
+
+// MergeAdvice names a sink's second columns, and the command that calls Merger.Merge. It is "" without any.
+func MergeAdvice(agent, sink string, seconds []string) string {
+	if len(seconds) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("values lie in a second column (%s), where a query by their field's name misses them; run sluice table merge %s %s %s",
+		plural.Some(seconds, secondsNamedMax), agent, sink, seconds[0])
 }
