@@ -75,12 +75,15 @@ func (w *widener) learn(ctx context.Context, name string, s *record.Slab, i int)
 		return known, nil
 	}
 	known := &knownTable{home: w.homeOf(s, i)}
+	skipped := func(err error) {
+		w.env.Log.Info("cannot compare the table's columns with those of its files, which may differ after a restore", "err", err)
+	}
 	var err error
 	if !w.tables.Inherited() { // whose files have always differed
-		known.samples, err = w.filesOf(&widening{Widening: table.Widening{Table: name}, Home: known.home}).Sample(ctx)
+		known.samples, err = w.filesOf(&widening{Widening: table.Widening{Table: name}, Home: known.home}).Sample(ctx, skipped)
 	}
 	if errors.Is(err, fs.ErrPermission) {
-		w.env.Log.Info("cannot compare the table's columns with those of its files, which may differ after a restore", "err", err)
+		skipped(err)
 	} else if err != nil {
 		return nil, fmt.Errorf("compare the table's columns with those of its files: %w: %w", format.ErrNotNow, err)
 	}

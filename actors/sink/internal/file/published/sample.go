@@ -18,7 +18,10 @@ const (
 
 // Sample returns the types of the rows of a few files: those with which a Rewrite begins and ends,
 // which differ if one was interrupted, and one for each of the latest sets of columns.
-func (t Table) Sample(ctx context.Context) (types []*datum.Type, err error) {
+//
+// skipped, which is called concurrently, gets why a file cannot be read. That is no reason to stop
+// writing: an old one may be archived, or have lost a block.
+func (t Table) Sample(ctx context.Context, skipped func(error)) (types []*datum.Type, err error) {
 	names, err := t.sampleNames(ctx)
 	if err != nil {
 		return nil, err
@@ -31,10 +34,10 @@ func (t Table) Sample(ctx context.Context) (types []*datum.Type, err error) {
 			types = append(types, f.rows.Type())
 			return nil
 		})
-		if isUnreadable(err) {
-			return nil // it tells nothing, and is no reason to stop writing
+		if err != nil && ctx.Err() == nil {
+			skipped(t.failure("read", name, err))
 		}
-		return t.failure("read", name, err)
+		return ctx.Err()
 	})
 	return types, err
 }

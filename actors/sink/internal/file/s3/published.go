@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -41,7 +42,11 @@ func (b *backend) OpenPublished(ctx context.Context, name string) (published.Fil
 		return nil, err
 	}
 	read := func(offset, length int64) (io.ReadCloser, error) {
-		return b.client.OpenRange(ctx, key, offset, length)
+		body, err := b.client.OpenRange(ctx, key, offset, length)
+		if failure, ok := errors.AsType[*s3.Error](err); ok && failure.Code == "InvalidObjectState" {
+			err = fmt.Errorf("%w: %w; restore the archived objects, or give the sink a new directory", published.ErrCannotReplace, err)
+		}
+		return body, err
 	}
 	return &publishedObject{read, b, object}, nil
 }

@@ -91,3 +91,20 @@ func TestAStoreThatRefusesEveryIfMatchGetsAPlainWrite(t *testing.T) {
 	r.write(`{"n":0.5}`)
 	r.expectDoubles("0.5", "1")
 }
+
+// A lifecycle rule archives the oldest objects, which each start looks at.
+func TestAnArchivedObjectStopsOnlyTheRecordsThatNeedItsRewrite(t *testing.T) {
+	r, key := lakeWith(t, fakeBucket(t), `{"n":1}`)
+	r.setFault(func(w http.ResponseWriter, req *http.Request, next http.Handler) {
+		if req.Method == http.MethodGet && strings.HasSuffix(req.URL.Path, key) {
+			s3test.Refuse(w, http.StatusForbidden, "InvalidObjectState")
+			return
+		}
+		next.ServeHTTP(w, req)
+	})
+	r.write(`{"n":2}`)
+	r.write(`{"n":0.5}`)
+	if want := []string{`{"n":0.5}`}; !slices.Equal(r.dead, want) {
+		t.Errorf("the dead letters are %q, want %q", r.dead, want)
+	}
+}
