@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/txn"
@@ -20,7 +21,14 @@ type channelPositions struct {
 	coordination *Coordination
 
 	refresher *configSync
-	latest    atomic.Pointer[positionsByTopic]
+	latest    atomic.Pointer[channelSurvey]
+}
+
+// channelSurvey is the result of asking all coordinators once.
+type channelSurvey struct {
+	began     time.Time
+	positions positionsByTopic
+	err       error
 }
 
 // positionsByTopic has each channel's positions in the topics that it reads.
@@ -38,29 +46,44 @@ func (all positionsByTopic) readTo(id partition.ID) record.Offset {
 
 func newChannelPositions(e *nodeEnv, c *Catalog, l *Leaders, co *Coordination) *channelPositions {
 	p := &channelPositions{env: e, catalog: c, leaders: l, coordination: co}
-	p.refresher = newConfigSync(p.refresh)
+	p.refresher = newConfigSync(p.refreshBy(p.ask))
 	return p
 }
 
-func (p *channelPositions) readTo(ctx context.Context, id partition.ID) (record.Offset, error) {
+func (p *channelPositions) readTo(ctx context.Context, id partition.ID, maxAge time.Duration) (record.Offset, error) {
 	if id.Topic == groupTopic || id.Topic == txn.Topic { // coordinators must not wait for each other
 		return partition.AllRead, nil
 	}
-	err := p.refresher.sync(ctx)
-	if err != nil {
-		return 0, err
+	if s := p.latest.Load(); s == nil || time.Since(s.began) >= maxAge {
+		if err := p.refresher.sync(ctx); err != nil {
+			return 0, err
+		}
 	}
-	return p.latest.Load().readTo(id), nil
+	s := p.latest.Load()
+	return s.positions.readTo(id), s.err
 }
 
-// refresh fails unless every coordinator of groups answers.
-func (p *channelPositions) refresh(ctx context.Context) error {
+// refreshBy returns the request of the refresher.
+func (p *channelPositions) refreshBy(ask func(context.Context) (positionsByTopic, error)) func(context.Context) error {
+	return func(ctx context.Context) error {
+		s := &channelSurvey{began: time.Now()}
+		s.positions, s.err = ask(ctx)
+		if err := ctx.Err(); err != nil { // which is only this caller's
+			return err
+		}
+		p.latest.Store(s)
+		return nil
+	}
+}
+
+// ask fails unless every coordinator of groups answers.
+func (p *channelPositions) ask(ctx context.Context) (positionsByTopic, error) {
 	byNode := map[int32][]int32{}
 	if t, exists := p.catalog.image().Topic(groupTopic); exists {
 		for index := range int32(len(t.Partitions)) {
 			node, _, ok := p.leaders.Leader(partition.ID{Topic: groupTopic, Index: index})
 			if !ok {
-				return ErrNoCoordinator
+				return nil, ErrNoCoordinator
 			}
 			byNode[node] = append(byNode[node], index)
 		}
@@ -73,14 +96,13 @@ func (p *channelPositions) refresh(ctx context.Context) error {
 			err = errors.New("its group coordinators are not ready")
 		}
 		if err != nil {
-			return fmt.Errorf("ask node %d how far the topic channels have read: %w", node, err)
+			return nil, fmt.Errorf("ask node %d how far the topic channels have read: %w", node, err)
 		}
 		for _, position := range answer.Positions {
 			all[position.Topic] = append(all[position.Topic], position)
 		}
 	}
-	p.latest.Store(&all)
-	return nil
+	return all, nil
 }
 
 // answer does not block.

@@ -1,7 +1,10 @@
 package broker
 
 import (
+	"context"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -19,4 +22,29 @@ func TestTheSlowestChannelOfATopicHoldsItsTombstones(t *testing.T) {
 			t.Errorf("%s is read to %d, want %d", id, got, want)
 		}
 	}
+}
+
+func TestPartitionsShareARecentAnswerOfTheCoordinators(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var asked int64
+		p := &channelPositions{}
+		p.refresher = newConfigSync(p.refreshBy(func(context.Context) (positionsByTopic, error) {
+			asked++
+			return positionsByTopic{"users": {{Offsets: map[int32]int64{0: asked}}}}, nil
+		}))
+		for i, step := range []struct {
+			after, maxAge time.Duration
+			want          record.Offset
+		}{
+			{0, time.Second, 1},
+			{time.Second / 2, time.Second, 1},
+			{time.Second / 2, time.Second, 2},
+			{0, 0, 3},
+		} {
+			time.Sleep(step.after)
+			if got, err := p.readTo(t.Context(), partition.ID{Topic: "users"}, step.maxAge); got != step.want || err != nil {
+				t.Errorf("step %d has answer %d (%v), want %d", i, got, err, step.want)
+			}
+		}
+	})
 }

@@ -114,7 +114,7 @@ func (p *part) preparePass(ctx context.Context, compacting *supervise.Work, stab
 	if noSpace, ok := errors.AsType[*partitionlog.SpaceError](err); ok {
 		p.backoff.Store(newSpaceBackoff(config, noSpace.CopyBytes, began, time.Now()))
 	}
-	if err == nil && pass.LastCleaned > 0 && p.readTo(ctx) < pass.CleanedEnd { // a channel has begun meanwhile
+	if err == nil && pass.LastCleaned > 0 && p.readTo(ctx, 0) < pass.CleanedEnd { // a channel has begun meanwhile
 		return nil, pass.Cancel()
 	}
 	return pass, err

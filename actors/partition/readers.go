@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"math"
 	"sort"
+	"time"
 
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
@@ -17,12 +18,16 @@ import (
 // AllRead is what Env.ReadTo returns for a partition that no channel reads.
 const AllRead = record.Offset(math.MaxInt64)
 
+// plannedReadAge is how old the positions may be with which a pass is planned. Each partition that
+// holds tombstones plans at every turn, and a fresh answer takes a list of the cluster's groups.
+const plannedReadAge = time.Second
+
 // readTo returns the offset from which on deletes stay. While that is unknown, all do.
-func (p *part) readTo(ctx context.Context) record.Offset {
+func (p *part) readTo(ctx context.Context, maxAge time.Duration) record.Offset {
 	if p.ReadTo == nil {
 		return AllRead
 	}
-	to, err := p.ReadTo(ctx, p.ID)
+	to, err := p.ReadTo(ctx, p.ID, maxAge)
 	if err != nil {
 		p.Log.Debug("compaction keeps expired tombstones", "partition", p.ID.String(), "err", err)
 		return 0
@@ -32,7 +37,7 @@ func (p *part) readTo(ctx context.Context) record.Offset {
 
 // keepUnread makes c keep the deletes that a channel has yet to read.
 func (p *part) keepUnread(ctx context.Context, c *partitionlog.Compaction, log *persistence.Log) error {
-	to := p.readTo(ctx)
+	to := p.readTo(ctx, plannedReadAge)
 	if to >= log.Next() {
 		return nil
 	}

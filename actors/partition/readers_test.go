@@ -21,7 +21,7 @@ func TestAnExpiredTombstoneStaysUntilTheChannelsHaveReadIt(t *testing.T) {
 		config := parseConfig(t, map[string]string{"cleanup.policy": "compact", "segment.ms": "1", "min.cleanable.dirty.ratio": "0", "delete.retention.ms": "0"})
 		r := newNode(t, t.TempDir()).start(partition.ID{Topic: "table"}, func(env *partition.Env) {
 			env.Config, env.TendEvery = config, time.Second
-			env.ReadTo = func(context.Context, partition.ID) (record.Offset, error) {
+			env.ReadTo = func(context.Context, partition.ID, time.Duration) (record.Offset, error) {
 				if position.Load() == unknown {
 					return partition.AllRead, errors.New("a coordinator is down")
 				}

@@ -88,8 +88,8 @@ type Env struct {
 	// call, on whichever node. Retention and compaction wait for it. It may be nil.
 	SyncConfig func(context.Context) error
 	// ReadTo returns the lowest position of the topic channels in a partition, or AllRead. Compaction
-	// keeps the tombstones from there on. It may be nil.
-	ReadTo func(context.Context, ID) (record.Offset, error)
+	// keeps the tombstones from there on. With a maxAge of 0 it is from after the call. It may be nil.
+	ReadTo func(ctx context.Context, id ID, maxAge time.Duration) (record.Offset, error)
 
 	// TendEvery is how often retention, compaction and expiry are looked after;
 	// 0: every ten seconds.
