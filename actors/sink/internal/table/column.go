@@ -17,10 +17,12 @@ type column struct {
 	Name string `json:"name,omitempty"`
 	// Field is the stable name of the field that fills it. Only releases up to 65756b96 gave a field
 	// further columns: see seconds.go.
-	Field    string `json:"field,omitempty"`
-	ID       int    `json:"id,omitempty"`
-	KeyID    int    `json:"keyId,omitempty"` // of a map
-	Nullable bool   `json:"nullable,omitempty"`
+	Field string `json:"field,omitempty"`
+	// Aliases are other spellings of Field in plain JSON: see respell.go.
+	Aliases  []string `json:"aliases,omitempty"`
+	ID       int      `json:"id,omitempty"`
+	KeyID    int      `json:"keyId,omitempty"` // of a map
+	Nullable bool     `json:"nullable,omitempty"`
 
 	Kind      datum.Kind `json:"type"` // no Null, Enum, Union or Reference
 	Clock     string     `json:"time,omitempty"`

@@ -25,6 +25,8 @@ type grower struct {
 	table *table
 	// fits says that the existing columns hold the values of the current record.
 	fits bool
+	// respelled says that a column may have gained an alias.
+	respelled bool
 
 	seen  map[*column]seenValues
 	order []*column // the keys of seen
@@ -82,6 +84,7 @@ func (g *grower) members(record *column, object []byte, depth int) *Misfit {
 	for _, c := range record.bind(namesOfMembers(object)) {
 		g.undo = append(g.undo, func() { c.Field = "" })
 	}
+	g.respell(record, object)
 	cursor := jsonscan.Open(object)
 	for key := cursor.Next(); key != nil; key = cursor.Next() {
 		name, value := string(jsonscan.Unescape(nil, key[1:len(key)-1])), cursor.Next()
@@ -123,6 +126,11 @@ func (g *grower) member(record *column, name string, value []byte, depth int) *M
 func (c *column) columnFor(member string) *column {
 	for _, f := range c.Fields {
 		if f.Field == member {
+			return f
+		}
+	}
+	for _, f := range c.Fields {
+		if slices.Contains(f.Aliases, member) {
 			return f
 		}
 	}

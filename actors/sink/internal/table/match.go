@@ -40,6 +40,13 @@ func (m matcher) columnsOf(c *column, t *datum.Type) []*column {
 			}
 		}
 	}
+	for i, f := range t.Fields {
+		for _, other := range c.Fields {
+			if found[i] == nil && m.options.ConnectTypes && isRespelling(f.Name, other.Field) && m.takesAny(other, f.Type) {
+				take(i, other.Field)
+			}
+		}
+	}
 	return found
 }
 

@@ -47,6 +47,9 @@ func (s *Set) PlainRow(dst []byte, r Record, batch iter.Seq[Record]) (Row, error
 	s.options.Iceberg.number(p.table.Root)
 	p.table.Root.nameFields(s.options.Reserved, strings.ToLower)
 	p.table.Root.assignIDs(s.options.Path)
+	if g.respelled { // which outdates the table's plans, although its files keep their schema
+		p.table.columns = nil
+	}
 	if err := s.commit(name, p.table); err != nil {
 		return row, err
 	}
@@ -95,7 +98,7 @@ func (c *column) plainType() *datum.Type {
 	case datum.Record:
 		fields, filled := make([]datum.Field, len(c.Fields)), map[string]bool{"": true}
 		for i, f := range c.Fields {
-			fields[i] = datum.Field{Name: f.Field, Type: f.plainType()}
+			fields[i] = datum.Field{Name: f.Field, Aliases: f.Aliases, Type: f.plainType()}
 			if filled[f.Field] { // a vacant or second column
 				fields[i].Name = noMember
 			}

@@ -123,6 +123,21 @@ func TestPlainJSONGainsColumns(t *testing.T) {
 		"names": {
 			{`{"@timestamp":1,"log.level":2,"Day":3,"a":4,"A":5,"9":6,"":7}`, `{"timestamp":1,"log_level":2,"Day_2":3,"a":4,"A_2":5,"_9":6} {"":7}`},
 		},
+		"a member in another spelling keeps its column": {
+			{`{"Unit Price":20,"o":{"userId":1}}`, `{"Unit_Price":20,"o":{"userId":1}}`},
+			{`{"unit_price":30,"o":{"UserID":2}}`, `{"Unit_Price":30,"o":{"userId":2}}`},
+			{`{"UNIT PRICE":19.99}`, `Unit_Price to double: {"Unit_Price":19.99,"o":{"userId":null}}`},
+			{`{"unit_price":"n/a"}`, `Unit_Price to text: {"Unit_Price":"n/a","o":{"userId":null}}`},
+			{`{"Unit Price":"a","unit_price":"b"}`, `{"Unit_Price":"b","o":{"userId":null}} {"Unit Price":"a"}`},
+		},
+		"spellings in the first batch": {
+			{lines(`{"zip":1}`, `{"ZIP":"01067"}`), lines(`{"zip":"1"}`, `{"zip":"01067"}`)},
+		},
+		"spellings that are different members": {
+			{`{"id":1,"p":2,"tag":3}`, `{"id":1,"p":2,"tag":3}`},
+			{`{"ID":4,"id":5,"P":6,"Tag":[7]}`, `{"id":5,"p":null,"tag":null,"ID_2":4,"P_2":6,"Tag_2":[7]}`},
+			{`{"ID":8}`, `{"id":null,"p":null,"tag":null,"ID_2":8,"P_2":null,"Tag_2":null}`},
+		},
 		"what has no type or place": {
 			{`{"a":1,"l":[],"o":{}}`, `{"a":1} {"l":[],"o":{}}`},
 			{`{"a":1,"a":2}`, `{"a":2} {"a":1}`},

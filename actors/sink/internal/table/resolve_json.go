@@ -65,8 +65,13 @@ const noMember = "\xff"
 
 func (m jsonResolver) fields(c *column, t *datum.Type) []datum.Field {
 	declared, named := map[*column]*datum.Type{}, map[string]bool{}
+	aliases := map[*column][]string{}
 	for i, field := range m.columnsOf(c, t) {
-		declared[field], named[t.Fields[i].Name] = t.Fields[i].Type, true
+		name := t.Fields[i].Name
+		declared[field], named[name] = t.Fields[i].Type, true
+		if field != nil && field.Field != name {
+			aliases[field] = []string{name}
+		}
 	}
 	fields := make([]datum.Field, len(c.Fields))
 	for i, field := range c.Fields {
@@ -78,7 +83,7 @@ func (m jsonResolver) fields(c *column, t *datum.Type) []datum.Field {
 				name = noMember
 			}
 		}
-		fields[i] = datum.Field{Name: name, Type: m.typeOf(field, written)}
+		fields[i] = datum.Field{Name: name, Aliases: aliases[field], Type: m.typeOf(field, written)}
 	}
 	return fields
 }

@@ -411,6 +411,22 @@ func TestAnyTwoSchemasShareATable(t *testing.T) {
 	}
 }
 
+func TestADatabaseColumnThatChangesInCaseKeepsItsColumn(t *testing.T) {
+	for name, schemaOf := range map[string]func(field string) schema.Definition{
+		"Avro": func(field string) schema.Definition { return avro(`{"name":"` + field + `","type":"long"}`) },
+		"JSON Schema": func(field string) schema.Definition {
+			return jsonSchema(`{"properties":{"` + field + `":{"type":"integer"}}}`)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSink(t, Options{ConnectTypes: true})
+			for _, field := range []string{"Amount", "amount", "Amount", "AMOUNT"} {
+				s.mustLand(Record{Value: valueOf(t, schemaOf(field), `{"`+field+`":7}`)}, `{"Amount":7}`)
+			}
+		})
+	}
+}
+
 func TestAnAliasInAVersionWithoutRecordsCounts(t *testing.T) {
 	first := valueOf(t, avro(`{"name":"a","type":"int"}`), `{"a":1}`)
 	skipped := valueOf(t, avro(`{"name":"b","aliases":["a"],"type":"int"}`), `{"b":1}`)

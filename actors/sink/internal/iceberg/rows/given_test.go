@@ -86,6 +86,14 @@ func TestColumnsAreMatchedByName(t *testing.T) {
 	}
 }
 
+func TestAColumnTakesEverySpellingOfItsName(t *testing.T) {
+	s := appends(t).given("price long")
+	s.mustLand(`{"price":1}`, `price=1`)
+	s.mustLand(`{"Price":2}`, `price=2`)
+	s.mustRefuse(`{"PRICE":"x"}`, "field PRICE", "cannot hold")
+	s.mustHave("price long")
+}
+
 func TestAnUpsertAddsItsColumnsAndKeepsTheIdentifiers(t *testing.T) {
 	s := upserts(t).given("id! long", "s "+structOfX)
 	s.schema.IdentifierFieldIDs = []int{1}
