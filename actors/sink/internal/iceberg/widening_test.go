@@ -595,6 +595,22 @@ func TestAnOriginFollowsItsColumnWhenItWidens(t *testing.T) {
 	}
 }
 
+func TestAMergeTakesNoTimeWithoutAnOffsetForUTC(t *testing.T) {
+	d := &rig{t: t}
+	w := rows.Widened{}
+	d.must(json.Unmarshal([]byte(`{"columns":[{"id":1,"field":["at"]}]}`), &w))
+	conversion, err := w.Conversion([]iceberg.NestedField{{ID: 1, Name: "at", Type: iceberg.TimestampTzType{}}, {ID: 2, Name: rows.UnknownColumn, Type: iceberg.StringType{}}}, []int{1, 2})
+	d.must(err)
+	merge := func(text string) error {
+		_, err := conversion.Append(nil, datum.AppendNullable([]byte{datum.NullBranch}, []byte(`{"at":"`+text+`"}`), true))
+		return err
+	}
+	d.must(merge("2024-03-05T10:00:00+01:00"))
+	if inexact, ok := errors.AsType[*widen.InexactError](merge("2024-03-05 10:00")); !ok || inexact.To != widen.Text {
+		t.Errorf("the column does not become text: %v", inexact)
+	}
+}
+
 // olderMapping is that of a table in which v was a whole number, and then a fraction.
 const olderMapping = `{"table":{"v":1,"root":{"type":"record","fields":[
 	{"name":"v","field":"v","id":%d,"nullable":true,"type":"long"},{"name":"v_2","field":"v","id":%d,"nullable":true,"type":"double"}]},

@@ -42,11 +42,28 @@ func (w Widened) Conversion(fields []iceberg.NestedField, ids []int) (_ *Convers
 	if at := indexOf(fields, FilledColumn); at >= 0 && !fields[at].Required && fields[at].Type.Equals(iceberg.StringType{}) {
 		c.beforeFilled = rowType(fields).Fields[:at]
 	}
-	c.converter, err = widen.NewConverter(rowType(c.From), c.changes)
+	c.converter, err = widen.NewConverter(exactly(rowType(c.From)), c.changes)
 	if err == nil && !sameEncoding(c.converter.To(), rowType(fields)) {
 		err = errors.New("a required column would get nulls")
 	}
 	return c, err
+}
+
+// exactly turns off Lenient at and below t, and returns t. Only the sink's own columns change, and
+// a lenient one would take a time of UnknownColumn that has no offset for UTC.
+func exactly(t *datum.Type) *datum.Type {
+	if t.Kind == datum.Union {
+		exactly(t.Branches[1])
+		return t
+	}
+	t.Lenient = false
+	for _, f := range t.Fields {
+		exactly(f.Type)
+	}
+	if t.Items != nil {
+		exactly(t.Items)
+	}
+	return t
 }
 
 // sameEncoding reports whether the datums of two types have their values and nulls in the same places.
