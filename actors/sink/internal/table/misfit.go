@@ -74,7 +74,9 @@ func (c *column) notOurs() string {
 const (
 	// misfitReportTime is how long health names a field after its last Misfit.
 	misfitReportTime = time.Hour
-	maxMisfitFields  = 10
+	// Of maxMisfitFields that are counted, health names those with the most dead letters.
+	maxMisfitFields   = 100
+	namedMisfitFields = 10
 )
 
 // Misfits remembers the fields that have had a Misfit lately. The zero value is ready, and is safe for concurrent use.
@@ -88,6 +90,8 @@ type recentMisfit struct {
 	count int
 	last  time.Time
 }
+
+func byCount(a, b recentMisfit) int { return a.count - b.count }
 
 // Note ignores an error that is no *Misfit.
 func (all *Misfits) Note(err error, now time.Time) {
@@ -104,20 +108,26 @@ func (all *Misfits) Note(err error, now time.Time) {
 		all.recent = slices.Delete(all.recent, at, at+1)
 	}
 	if len(all.recent) == maxMisfitFields {
-		all.recent = slices.Delete(all.recent, 0, 1)
+		rarest := slices.Index(all.recent, slices.MinFunc(all.recent, byCount))
+		all.recent = slices.Delete(all.recent, rarest, rarest+1)
 	}
 	all.recent = append(all.recent, noted)
 }
 
-// Warnings names each such field with its remedy, in the order of the fields.
+// Warnings names the worst such fields with their remedies, in the order of the fields, and then counts the others.
 func (all *Misfits) Warnings(now time.Time) (warnings []string) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	all.expire(now)
-	for _, r := range all.recent {
+	ranked := slices.SortedStableFunc(slices.Values(all.recent), byCount)
+	others := max(0, len(ranked)-namedMisfitFields)
+	for _, r := range ranked[others:] {
 		warnings = append(warnings, fmt.Sprintf("field %.300s has made %s: %s", r.Field, plural.Count(r.count, "dead letter"), r.Reason))
 	}
 	slices.Sort(warnings)
+	if others > 0 {
+		warnings = append(warnings, fmt.Sprintf("sluice dlq list has the letters of at least %s", plural.Count(others, "further field")))
+	}
 	return warnings
 }
 

@@ -191,8 +191,23 @@ func TestHealthNamesRecentMisfits(t *testing.T) {
 	for i := range 2 * maxMisfitFields {
 		all.Note(&Misfit{Field: strconv.Itoa(i)}, now)
 	}
-	if recent, late := all.Warnings(now), all.Warnings(now.Add(misfitReportTime+time.Second)); len(recent) != maxMisfitFields || len(late) > 0 {
+	if recent, late := all.Warnings(now), all.Warnings(now.Add(misfitReportTime+time.Second)); len(recent) != namedMisfitFields+1 || len(late) > 0 {
 		t.Errorf("the warnings are %q, and later %q", recent, late)
+	}
+}
+
+func TestRareMisfitsDoNotHideAFrequentOne(t *testing.T) {
+	var all Misfits
+	now := time.Unix(0, 0)
+	for range 3 {
+		all.Note(&Misfit{"often", "rename it"}, now)
+	}
+	for i := range 2 * maxMisfitFields {
+		all.Note(&Misfit{Field: strconv.Itoa(i)}, now)
+	}
+	want := []string{"field often has made 3 dead letters: rename it", "sluice dlq list has the letters of at least 90 further fields"}
+	if got := all.Warnings(now); !slices.Equal(got[namedMisfitFields-1:], want) {
+		t.Errorf("the warnings are %q", got)
 	}
 }
 

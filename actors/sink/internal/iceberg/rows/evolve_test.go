@@ -3,6 +3,7 @@
 package rows
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/apache/iceberg-go"
 
+	"github.com/sluicehq/sluice/actors/sink/internal/table"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/schema/schematest"
 )
@@ -255,8 +257,12 @@ func TestWithoutAddColumnsTheSchemaStays(t *testing.T) {
 	s.mustLand(write(1, `{"a":1}`), "a=1")
 	s.mustLand(write(2, `{"a":2,"b":null}`), "a=2")
 	s.mustLand(`{"a":3,"b":null}`, "a=3")
-	s.mustRefuse(write(2, `{"a":2,"b":1}`), "holds b", "another column", "addColumns")
-	s.mustRefuse(`{"b":1}`, "holds b", "another column")
+	s.mustRefuse(write(2, `{"a":2,"b":1}`), "field b:", "another column", "addColumns")
+	s.mustRefuse(`{"b":1}`, "field b:", "another column")
+	_, err := s.row(message{"k", `{"b":1}`})
+	if misfit, ok := errors.AsType[*table.Misfit](err); !ok || misfit.Field != "b" {
+		t.Errorf("health cannot name the field of %v", err)
+	}
 	s.mustRefuse(write(2, `{"a":4294967296,"b":null}`), "field a", "from int to long", "addColumns")
 	s.mustHave("a int, …")
 	s.alter(func(f []iceberg.NestedField) []iceberg.NestedField {

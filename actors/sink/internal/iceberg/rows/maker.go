@@ -293,11 +293,16 @@ func (m *Maker) bodyRow(dst []byte, following iter.Seq[table.Record]) (table.Row
 func (m *Maker) unknownValues(made *table.Row) ([]byte, error) {
 	switch {
 	case m.ice.Frozen && made.Missing > 0:
-		return nil, withUnknown(errors.New("the table needs another column, and addColumns is false: add the column, or set addColumns = true"), made)
+		return nil, misfitOf(made, "the table needs another column, and addColumns is false: add the column, or set addColumns = true")
 	case m.ice.Frozen && m.mapping.Columns[UnknownColumn] == 0:
-		return nil, withUnknown(errors.New("the table needs the string column _unknown, and addColumns is false: correct the record, or add that column"), made)
+		return nil, misfitOf(made, "the table needs the string column _unknown, and addColumns is false: correct the record, or add that column")
 	}
 	return made.Unmapped.AppendJSON(nil)
+}
+
+// misfitOf is the error for the values that have no place in a row. Health names only the fields of a Misfit.
+func misfitOf(made *table.Row, reason string) error {
+	return &table.Misfit{Field: fmt.Sprintf("%.300s", plural.Some(made.Unmapped.Paths(), 3)), Reason: reason}
 }
 
 // withUnknown names the values that have no place in a row, if there are any.
