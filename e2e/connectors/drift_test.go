@@ -49,30 +49,32 @@ agents:
 
 var driftSinks = []string{"tailed", "lake", "appends", "upserts"}
 
-// driftReader is an engine for each kind of table.
-type driftReader struct {
-	lakes, tables *engine
-	// tableIn names the Iceberg table in a directory, in SQL.
-	tableIn func(dir string) string
-}
+// driftReader has an engine for each kind of table.
+type driftReader struct{ lakes, tables *engine }
 
-// from returns the engine for what a sink has written to dir, and its name in a query.
-func (r driftReader) from(t *testing.T, sink, dir string) (*engine, string, error) {
+// open shows what a sink has written to dir as the view lake of the engine that it returns.
+func (r driftReader) open(t *testing.T, sink, dir string) (*engine, error) {
+	e := r.lakes
 	if sink == "appends" || sink == "upserts" {
-		return r.tables, r.tableIn(dir), nil
+		e = r.tables
 	}
-	_, err := r.lakes.try(t, fmt.Sprintf(r.lakes.view, dir))
-	return r.lakes, "lake", err
+	_, err := e.try(t, fmt.Sprintf(e.view, dir))
+	return e, err
 }
 
 func duckDBForDrift(t *testing.T) driftReader {
-	tables := startEngine(t, "DuckDB", "", peers.IcebergReader(t, "duckdb"))
-	return driftReader{startDuckDB(t), tables, func(dir string) string { return fmt.Sprintf("iceberg_scan('%s')", dir) }}
+	tables := startEngine(t, "DuckDB", "CREATE OR REPLACE VIEW lake AS FROM iceberg_scan('%s')", peers.IcebergReader(t, "duckdb"))
+	return driftReader{startDuckDB(t), tables}
 }
 
 func sparkForDrift(t *testing.T) driftReader {
-	spark := startSpark(t)
-	return driftReader{spark, spark, func(dir string) string { return fmt.Sprintf("iceberg.`%s`", dir) }}
+	lakes := startSpark(t)
+	for key, value := range map[string]string{"": "org.apache.iceberg.spark.SparkCatalog", ".type": "hadoop", ".warehouse": t.TempDir()} {
+		lakes.query(t, "SET spark.sql.catalog.default_iceberg"+key+"="+value) // or else a path needs Hive
+	}
+	tables := *lakes
+	tables.view = "CREATE OR REPLACE TEMPORARY VIEW lake USING iceberg OPTIONS (path '%s')"
+	return driftReader{lakes, &tables}
 }
 
 func TestDriftingFieldsKeepAllTheirValues(t *testing.T) {
@@ -126,9 +128,9 @@ func runDrift(t *testing.T, seed uint64, count int, readers []driftReader) (reco
 	for _, reader := range readers {
 		for _, sink := range driftSinks {
 			for _, h := range histories {
-				e, table, err := reader.from(t, sink, filepath.Join(m.C.Dir, sink, h.table))
+				e, err := reader.open(t, sink, filepath.Join(m.C.Dir, sink, h.table))
 				harness.Must(t, err)
-				checkDriftedTable(t, e, table, sink, h)
+				checkDriftedTable(t, e, sink, h)
 			}
 		}
 	}
@@ -162,11 +164,11 @@ func untilDriftHasLanded(t *testing.T, reader driftReader, dir string, histories
 			}
 			want := fmt.Sprintf(`{"numbers":%d,"records":%d}`, sum, len(rows))
 			eventually(t, func() error {
-				e, table, err := reader.from(t, sink, filepath.Join(dir, sink, h.table))
+				e, err := reader.open(t, sink, filepath.Join(dir, sink, h.table))
 				if err != nil {
 					return err
 				}
-				got, err := e.try(t, "SELECT sum(n) AS numbers, count(*) AS records FROM "+table)
+				got, err := e.try(t, "SELECT sum(n) AS numbers, count(*) AS records FROM lake")
 				if err == nil && got[0] != want {
 					err = fmt.Errorf("%s/%s has %s, want %s", sink, h.table, got[0], want)
 				}
@@ -207,10 +209,10 @@ func mustHaveMisfitsAsDeadLetters(t *testing.T, m *harness.Member, sink string, 
 }
 
 // checkDriftedTable asks for each field by its name: for its values, and for their count and sum.
-func checkDriftedTable(t *testing.T, e *engine, table, sink string, h *driftHistory) {
+func checkDriftedTable(t *testing.T, e *engine, sink string, h *driftHistory) {
 	where := fmt.Sprintf("%s, %s/%s", e.name, sink, h.table)
 	read := map[any]map[string]any{}
-	for _, text := range e.query(t, "SELECT * FROM "+table) {
+	for _, text := range e.query(t, "SELECT * FROM lake") {
 		row := decodeObject(text)
 		read[row["n"]] = row
 	}
@@ -241,7 +243,7 @@ func checkDriftedTable(t *testing.T, e *engine, table, sink string, h *driftHist
 			columns, want["sum_"+f.name] = append(columns, fmt.Sprintf("sum(%s) AS sum_%s", f.path, f.name)), sum
 		}
 	}
-	totals := e.query(t, fmt.Sprintf("SELECT %s FROM %s", strings.Join(append(columns, "count(*) AS records"), ", "), table))
+	totals := e.query(t, fmt.Sprintf("SELECT %s FROM lake", strings.Join(append(columns, "count(*) AS records"), ", ")))
 	var got map[string]float64
 	harness.Must(t, json.Unmarshal([]byte(totals[0]), &got))
 	if !maps.EqualFunc(got, want, func(a, b float64) bool { return math.Abs(a-b) < 0.001 }) {
