@@ -39,7 +39,6 @@ a.sinks.CODEC.serializer = parquet
 a.sinks.CODEC.serializer.schemaFile = ../testdata/parquet/all.avsc
 a.sinks.CODEC.serializer.compression = CODEC
 a.sinks.CODEC.serializer.lake = existing
-a.sinks.CODEC.serializer.unknownFields = ignore
 `
 
 func TestDuckDBPyarrowAndJavaReadEveryParquetRowOnceAfterKills(t *testing.T) {

@@ -89,7 +89,6 @@ agents:
         serializer: parquet
         serializer.lake: strict
         serializer.schemaFile: DIR/row.avsc
-        serializer.unknownFields: ignore
 `
 
 func TestSparkReadsEveryTypeOfAStrictLakeAlsoAsAnIcebergTable(t *testing.T) {

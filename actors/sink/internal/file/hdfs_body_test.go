@@ -60,7 +60,7 @@ func TestFoldersFollowTheBodyAndOnlyANewLakeRenamesTheirColumns(t *testing.T) {
 	for lake, column := range map[string]string{"existing": "[_unknown line]", "auto": "[_unknown line_2]", "new": "[_unknown line_2]"} {
 		got := landEach(t, nil, map[string]string{"timeField": "o.at", "serializer.lake": lake},
 			`{"line":"a","o":{"at":"2020-01-01T00:30:00+01:00"}}`, `{"line":"b","o":{"at":1600000000}}`, `{"line":"c"}`)
-		if want := []string{"/line=a/2019-12-31" + column, "/line=b/2020-09-13" + column, "/line=c/2023-11-14" + column}; !slices.Equal(got, want) {
+		if want := []string{"/line=a/2019-12-31" + column, "/line=b/2020-09-13" + column, "/line=c/2023-11-14" + strings.Replace(column, "_unknown ", "", 1)}; !slices.Equal(got, want) {
 			t.Errorf("with lake = %s the files are %q, want %q", lake, got, want)
 		}
 	}
@@ -157,5 +157,30 @@ func TestADeletionWithoutItsTimeLandsOnTheDayOfTheChange(t *testing.T) {
 		if len(got) != 6 || got[i] != "/line="+want+"[_op _source _unknown line_2 placed]" {
 			t.Fatalf("the files are %q, want one in %s", got, want)
 		}
+	}
+}
+
+func TestAGivenSchemasFilesGainTheColumnForUnknownMembersWhenOneComes(t *testing.T) {
+	w, dir := &world{}, t.TempDir()
+	s, err := file.HDFS(local.Open)(parquetSettings(dir, map[string]string{"hdfs.rollCount": "0"}), w.env(true).API())
+	if err != nil {
+		t.Fatal(err)
+	}
+	deliverAndCommit(t, w, s, batchOf(`{"line":"a"}`, `{"line":"b","more":1}`, `{"line":"c"}`))
+	if err := s.Close(); err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	names, _ := filepath.Glob(dir + "/*.parquet")
+	for _, name := range names {
+		content, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		columns := parquettest.Read(t, content).Columns
+		got = append(got, fmt.Sprint(slices.Sorted(maps.Keys(columns)), columns["line"].Strings()))
+	}
+	if want := []string{"[line] [a]", "[_unknown line] [b c]"}; !slices.Equal(got, want) {
+		t.Errorf("the files are %q, want %q", got, want)
 	}
 }

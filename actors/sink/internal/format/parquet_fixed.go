@@ -53,7 +53,6 @@ func readFixedSchema(settings topologies.Settings, input, unknownFields string) 
 	switch unknownFields {
 	case "auto", "keep":
 		f.encoder.Keep = datum.UnknownMember
-		f.columns.Unmapped = !f.isAvro // whose datums have no other members
 	case "reject":
 		f.encoder.Refuse = datum.UnknownMember
 	}
@@ -71,6 +70,11 @@ func (f *fixedSchema) load(r *parquetRow, dst, body []byte) error {
 	}
 	r.Data, err = f.encoder.Append(dst, v)
 	r.Unmapped, r.unknown = f.encoder.Unmapped, f.encoder.Unknown
+	// Files get the column only now, since some readers take no column that their table lacks.
+	if err == nil && r.Unmapped.Len() > 0 && !f.columns.Unmapped {
+		f.columns = &table.Columns{Avro: f.columns.Avro, Unmapped: true}
+		r.Columns = f.columns
+	}
 	return err
 }
 

@@ -102,7 +102,7 @@ func (p *Parquet) LayoutName() string {
 	return p.row.layout.name
 }
 
-// parquetRows is a row file. If its table evolves, its first record decides on its header.
+// parquetRows is a row file. Its first record decides on its header.
 type parquetRows struct {
 	rowFile
 	of     *Parquet
@@ -117,10 +117,8 @@ func (p *Parquet) New() Serializer {
 }
 
 func (f *parquetRows) Begin(dst []byte) []byte {
-	if f.layout, f.block, f.count = nil, nil, 0; f.of.Evolves() {
-		return dst
-	}
-	return f.begin(dst, f.of.layoutOf(f.of.fixed.columns))
+	f.layout, f.block, f.count = nil, nil, 0
+	return dst
 }
 
 func (f *parquetRows) begin(dst []byte, l *layout) []byte {

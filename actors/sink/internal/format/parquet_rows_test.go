@@ -195,8 +195,8 @@ func BenchmarkTypedToParquet(b *testing.B) {
 func TestMembersThatAGivenSchemaLacksAreKeptByDefault(t *testing.T) {
 	for field, column := range map[string]string{"a": "_unknown", "_unknown": "_unknown_2"} {
 		p := parquetWith(t, nil, map[string]string{"schema": `{"type":"record","name":"R","fields":[{"name":"` + field + `","type":"string"}]}`})
-		slab := slabOfRecords(t, []byte(`{"`+field+`":"1"}`), []byte(`{"`+field+`":"2","x":[1]}`))
-		mustHaveColumns(t, landed(t, p, slab), map[string]string{field: "1|2", column: `|{"x":[1]}`})
+		slab := slabOfRecords(t, []byte(`{"`+field+`":"1","x":[1]}`), []byte(`{"`+field+`":"2"}`))
+		mustHaveColumns(t, landed(t, p, slab), map[string]string{field: "1|2", column: `{"x":[1]}|`})
 		if err := p.Load(slabOfRecords(t, []byte(`{"`+field+`":3}`)), 0); err == nil {
 			t.Errorf("a number in the string %s is not refused", field)
 		}

@@ -113,8 +113,9 @@ func TestSmallRecordsWithLargeRowsHoldBoundedMemoryAcrossFiles(t *testing.T) {
 		f := p.New().(*parquetRows)
 		f.Begin(nil)
 		out, err := f.Append(nil, slab, 0)
-		if err != nil || (len(out) == 0) == (f.count == 0) {
-			t.Fatalf("%d bytes are written and %d rows held, %v; want the row in one place", len(out), f.count, err)
+		blocks := int64(bytes.Count(out, f.sync[:]) - 1) // the header ends with that marker too
+		if err != nil || blocks+f.count != 1 {
+			t.Fatalf("%d blocks are written and %d rows held, %v; want the row in one place", blocks, f.count, err)
 		}
 		held += len(f.block)
 	}
