@@ -259,7 +259,7 @@ func TestIcebergWarehouseOnS3(t *testing.T) {
 	t.Parallel()
 	s3 := peers.StartMinIO(t)
 	table := fillRemoteWarehouse(t, storeInS3(s3), "s3://"+s3.Bucket)
-	mustReadInPython(t, s3.Env(), table, "id", "true", ordersAsJSON(70, 90))
+	mustReadInPython(t, s3.Env(), table, "id", "true", remoteOrders())
 }
 
 func TestIcebergWarehouseOnHDFS(t *testing.T) {
@@ -269,10 +269,18 @@ func TestIcebergWarehouseOnHDFS(t *testing.T) {
 	hdfs := peers.StartHDFS(t)
 	table := fillRemoteWarehouse(t, storeInHDFS(hdfs, hdfs.URL), hdfs.URL)
 	spark := startEngine(t, "Spark", "", sparkCommand(t, "lake="+strings.TrimSuffix(table, "/orders")))
-	spark.mustReturn(t, "SELECT id FROM lake.orders", ordersAsJSON(70, 90))
+	spark.mustReturn(t, "SELECT id FROM lake.orders", remoteOrders())
 }
 
-// fillRemoteWarehouse upserts 90 orders with 20 keys under kills, and returns the table's location.
+// remoteOrders are the rows that fillRemoteWarehouse leaves.
+func remoteOrders() (rows []string) {
+	for id := 70; id < 90; id++ {
+		rows = append(rows, fmt.Sprintf(`{"id":"%d"}`, id))
+	}
+	return rows
+}
+
+// fillRemoteWarehouse upserts 90 orders with 20 keys under kills, widens their ids to text, and returns the table's location.
 func fillRemoteWarehouse(t *testing.T, store remoteStore, url string) string {
 	m, dir := harness.Standalone(t), fmt.Sprint("/warehouse-", time.Now().UnixNano())
 	m.Wrap = append([]string{"env", "HOME=" + m.C.Dir, "HADOOP_USER_NAME=hdfs"}, store.env...)
@@ -285,6 +293,10 @@ func fillRemoteWarehouse(t *testing.T, store remoteStore, url string) string {
 		sendOrders(m.C, "orders", sent+15, sent+30, 20)
 		m.Kill()
 		m.Start()
+	}
+	for _, value := range [][]byte{[]byte(`{"id":"A-1"}`), nil} {
+		untilCommitted(t, m)
+		harness.Must(t, m.C.Client().ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Key: []byte("A-1"), Value: value}).FirstErr())
 	}
 	untilCommitted(t, m)
 	m.Stop()
