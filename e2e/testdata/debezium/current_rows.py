@@ -1,6 +1,7 @@
 """Usage: current_rows.py MANUAL SEED COUNT
 
 Runs the manual's query for the current rows on generated lakes, and compares it with the database that has made their changes.
+The query may fail only where the changes do not tell their order: see History.undecidable.
 """
 import base64
 import json
@@ -43,8 +44,10 @@ class History:
         self.rows = {}  # by table and id
         self.version, self.ms, self.position = 0, 1_800_000_000_000, 95
         self.partitions, self.now, self.sent = 1, 0, []
-        self.truncated = 0  # the time of the last TRUNCATE
-        self.read_until = 0  # the time that the rows of the last snapshot have
+        self.server, self.gtid = 1, rnd.choice([None, 95])  # MySQL's: who has made a change, and the number of its transaction
+        self.log = []  # the changes since positions last began again
+        # A letter whose time is after that of a later change looks like the first change in a binlog that was reset.
+        self.undecidable = False
         self.unflushed = []  # what Debezium sends again after a crash
         for key in rnd.sample([(table, id_) for table in TABLES for id_ in IDS], 4):
             self.rows[key] = self.new_row()
@@ -74,32 +77,38 @@ class History:
     def advance(self):
         self.ms += self.rnd.choice([0, 0, 0, 1000])
         self.position += self.rnd.randrange(1, 4)
+        if self.gtid:
+            self.gtid += 1
 
     def source(self, table, ms):
         place = {
             "postgresql": {"lsn": self.position},
-            "mysql": {"file": f"bin.{999_989 + self.position // 10}", "pos": self.position % 10 * 4, "row": 0},
+            "mysql": {"file": f"bin.{999_989 + self.position // 10}", "pos": self.position % 10 * 4, "row": 0,
+                      "server_id": self.server, "gtid": self.gtid and f"0-{self.server}-{self.gtid}"},
             "sqlserver": {"commit_lsn": f"00000027:{self.position // 8:08x}:00ff", "change_lsn": f"00000027:{self.position // 8:08x}:{self.position % 8:04x}"},
         }
         return json.dumps({"name": self.name, "db": "shop", "table": table, "ts_ms": ms} | place[self.connector])
 
     def send(self, op, key, row, ms=None):
-        if not ms and self.waits and self.partitions == 1:
+        if not ms and self.waits:
             ms = self.ms - self.rnd.choice([0, 0, 1000])
-        if op == "t":  # two of them get the table's lock in the order in which they began
-            ms = self.truncated = max(ms or self.ms, self.truncated)
         event = row | {"id": key[1], "_op": op, "_source": self.source(key[0], ms or self.ms)}
         if op == "r" and self.incremental:
             event["_source"] = json.dumps(json.loads(event["_source"]) | {"lsn": None})
+        if op == "r" and self.connector == "mysql":
+            event["_source"] = json.dumps(json.loads(event["_source"]) | {"server_id": 0, "gtid": None})
         self.produce(event)
         if op != "r":
+            self.log.append(event)
             self.unflushed.append(event)
 
     def produce(self, event):
-        self.now += 1
+        self.now += self.rnd.choice([0, 1])
         partition = self.rnd.randrange(self.partitions) if event["id"] is None else event["id"] % self.partitions
         offset = sum(other["_partition"] == partition for other in self.sent)
-        self.sent.append(event | {"_partition": partition, "_offset": offset, "_timestamp": self.now})
+        # Between partitions only the producer's clock tells what was sent first, so it steps back only while there is one.
+        behind = self.rnd.choice([0, 0, 0, 5]) if self.partitions == 1 else 0
+        self.sent.append(event | {"_partition": partition, "_offset": offset, "_timestamp": self.now - behind})
 
     def snapshot(self):
         """Its rows have the time at which they were read, which is after that of the next changes."""
@@ -107,24 +116,35 @@ class History:
         for key, row in self.rows.items():
             row.pop("hidden", None)
             self.send("r", key, row, self.ms + 1500)
-        self.read_until, self.unflushed = self.ms + 1500, []
+        self.unflushed = []
+
+    def failover(self):
+        """Positions begin again: another server takes over, Debezium reads another replica, or the log is reset."""
+        self.ms, self.position, self.unflushed, self.log = self.ms + 5000, 5, [], []
+        cause = self.rnd.choice(["server"] * 4 + ["replica"] * 4 + ["reset"])
+        if cause == "reset":
+            self.gtid = self.gtid and 1
+            self.undecidable |= self.connector == "mysql"
+        elif cause == "server" or not self.gtid:  # only a GTID finds the place in another replica's log
+            self.server += 1
 
     def step(self):
         rnd, key = self.rnd, (self.rnd.choice(TABLES), self.rnd.choice(IDS))
         self.advance()
         action = rnd.choice(["update"] * 4 + ["move"] * 4 + ["delete", "truncate", "grow", "crash", "failover", "snapshot"])
         other = (key[0], rnd.choice(IDS))
+        if action in ("grow", "crash", "failover", "snapshot"):  # these take more than a millisecond
+            self.now += 1
         if action == "truncate" and self.connector != "sqlserver":
             self.rows = {k: row for k, row in self.rows.items() if k[0] != key[0]}
             self.send("t", (key[0], None), {})
-        elif action == "grow" and self.ms > self.read_until:
+        elif action == "grow":
             self.partitions += 1
-            self.unflushed = [e for e in self.unflushed if json.loads(e["_source"])["ts_ms"] > self.read_until]
         elif action == "crash" and self.unflushed:
             for event in self.unflushed[rnd.randrange(len(self.unflushed)):]:
                 self.produce(event)
         elif action == "failover":
-            self.ms, self.position, self.unflushed = self.ms + 5000, 5, []
+            self.failover()
         elif action == "snapshot":
             self.ms += 2000
             self.snapshot()
@@ -150,26 +170,44 @@ class History:
     def redrive(self):
         """Returns the lake. An interrupted redrive repeats some changes, and one with --topic gives a change a new offset."""
         self.sent += self.rnd.sample(self.sent, min(2, len(self.sent)))
-        if self.unflushed and not self.waits and self.rnd.random() < 0.5:
-            letter = self.rnd.choice(self.unflushed)
-            if json.loads(letter["_source"])["ts_ms"] > self.read_until:
-                self.sent = [e | {"_op": None} if letter.items() <= e.items() else e for e in self.sent]
-                self.produce(letter)
+        # No letter is from before a failover. With an earlier time and a higher position, it would look like a new
+        # change whose statement has waited, or whose server's clock was set back. known-faults.md has that.
+        for n in self.rnd.sample(range(len(self.log)), min(self.rnd.choice([0, 1, 1, 3]), len(self.log))):
+            letter, self.now = self.log[n], self.now + 1
+            self.sent = [e | {"_op": None} if letter.items() <= e.items() else e for e in self.sent]
+            self.produce(letter)
+            self.undecidable |= any(overtakes(later, letter) for later in self.log[n:])
         return [event for event in self.sent if event["_op"]]
+
+
+def overtakes(later, earlier):
+    """Tells whether the later of two changes to one row has the earlier time."""
+    a, b = json.loads(later["_source"]), json.loads(earlier["_source"])
+    return a["ts_ms"] < b["ts_ms"] and a["table"] == b["table"] and (later["id"] == earlier["id"] or "t" in (later["_op"], earlier["_op"]))
+
+
+def current_rows(db, lake, rnd):
+    db.register("lake", pa.Table.from_pylist(rnd.sample(lake, len(lake)), SCHEMA))
+    result = db.sql(QUERY).to_arrow_table()
+    assert result.column_names == SCHEMA.names, f"the columns are {result.column_names}"
+    return result.to_pylist()
 
 
 def main(seed, count):
     rnd = random.Random(seed)
     histories = [History(f"server{n}", rnd) for n in range(count)]
     events = {history.name: history.redrive() for history in histories}
-    lake = [event for history in events.values() for event in history]
-    rnd.shuffle(lake)
     db = duckdb.connect(config={"autoinstall_known_extensions": False})
-    db.register("lake", pa.Table.from_pylist(lake, SCHEMA))
-    result = db.sql(QUERY).to_arrow_table()
-    assert result.column_names == SCHEMA.names, f"the columns are {result.column_names}"
+    result = current_rows(db, [event for history in histories if not history.undecidable for event in events[history.name]], rnd)
+    for history in [history for history in histories if history.undecidable]:
+        try:
+            result += current_rows(db, events[history.name], rnd)
+        except (duckdb.Error, OSError) as error:  # pyarrow raises the latter for an error while it fetches
+            if "the order of changes is unknown" not in str(error):
+                raise
+            histories.remove(history)
     got = {history.name: [] for history in histories}
-    for row in result.to_pylist():
+    for row in result:
         source = json.loads(row["_source"])
         got[source["name"]].append(((source["table"], row["id"]), [row[name] for name in ("version", *LONG)]))
     wrong = []
@@ -181,7 +219,7 @@ def main(seed, count):
                          for row in rows if row not in others]
             wrong.append("\n".join(lines + differing))
     assert not wrong, f"{len(wrong)} of {count} histories differ; the shortest:\n{min(wrong, key=len)}"
-    print(f"{result.num_rows} rows are equal after {len(lake)} changes, in DuckDB {duckdb.__version__}")
+    print(f"{len(result)} rows of {len(histories)} histories are equal, and {count - len(histories)} are refused, in DuckDB {duckdb.__version__}")
 
 
 main(int(sys.argv[2]), int(sys.argv[3]))
