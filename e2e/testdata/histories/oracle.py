@@ -139,6 +139,8 @@ def check(cells):
             if t.kind == "record":
                 c.require(sum(other.kind == "record" for other in siblings) > 1, "it is in _unknown, though its union has no other record")
             else:
+                if t.kind == "list" and len(c.written.data) == 1:  # it stands for its item, but _unknown has it as written
+                    c = c._replace(written=c.written.data[0])
                 c.require(is_rounded(c) and not fits(c.written, c.column), "want the nearest value, and only if it is not the value itself")
                 continue
         if t.kind in ("record", "list", "map"):
