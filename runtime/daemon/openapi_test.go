@@ -216,7 +216,8 @@ func (c *openAPIClient) populate(kafka string) map[string]string {
 		"/api/v1/group": "name=billing", "/api/v1/group/lag": "name=billing", "/api/v1/group/reset/preview": "name=billing&to=latest",
 		"/api/v1/component": sink, "/api/v1/component/details": "path=agent/a/sink/k", "/api/v1/history": "of=topic:orders",
 		"/api/v1/component/files": "path=agent/a/source/good", "/api/v1/link": "name=none", "/api/v1/schema": "subject=orders-value",
-		"/api/v1/tap/events": "wait=0s&id=" + c.id("/api/v1/tap/open", `{"component": "k"}`),
+		"/api/v1/tap/events":  "wait=0s&id=" + c.id("/api/v1/tap/open", `{"component": "k"}`),
+		"/api/v1/table/merge": "agent=a&sink=k&id=" + c.id("/api/v1/table/merge", `{"agent": "a", "sink": "k", "column": "amount"}`),
 	}
 }
 

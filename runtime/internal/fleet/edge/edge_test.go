@@ -196,7 +196,7 @@ func TestThePolicyKnowsEveryPropertyThatNamesAPath(t *testing.T) {
 	looksLikePath := regexp.MustCompile(`(?i)file|path|dir|folder|url|\buri|keytab|store|location|socket|cert`)
 	noPaths := strings.Fields(`filegroups fileHeaderKey basenameHeaderKey encryption.keyProvider hostNames endpoint headers.* time.field driver.url
 		schema hdfs.timeZone hdfs.kerberosPrincipal hdfs.proxyUser kerberosPrincipal proxyUser start.from hibernate.connection.user
-		catalog catalog.tokenEndpoint namespace timeField
+		catalog catalog.tokenEndpoint namespace timeField columns delimiter header
 		keystore-password keystorePassword truststore-password hibernate.connection.url connection.url hibernate.connection.<parameter>`) // the test above has the last three
 	onlyRead := regexp.MustCompile(`(?i)(keystore|truststore|keytab|keyFile|caFile|schemaFile|schemaURL|checkpointDir|dataDirs|properties\.file)$|^directory$|^(filegroups|encryption\.keyProvider)\.`)
 	p := &Policy{Config: Config{AllowRead: []string{"/r"}, AllowWrite: []string{"/w"}}}
