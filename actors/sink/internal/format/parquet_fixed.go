@@ -70,7 +70,7 @@ func (f *fixedSchema) load(r *parquetRow, dst, body []byte) error {
 	}
 	r.Data, err = f.encoder.Append(dst, v)
 	r.Unmapped, r.unknown = f.encoder.Unmapped, f.encoder.Unknown
-	// Files get the column only now, since some readers take no column that their table lacks.
+	// Files get _unknown only when a row needs it: some importers refuse a column that their table lacks.
 	if err == nil && r.Unmapped.Len() > 0 && !f.columns.Unmapped {
 		f.columns = &table.Columns{Avro: f.columns.Avro, Unmapped: true}
 		r.Columns = f.columns
