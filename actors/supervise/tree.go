@@ -57,7 +57,8 @@ type Tree struct {
 	log    *slog.Logger
 	mu     sync.Mutex
 	parts  map[string]*part
-	ended  map[string]Part // by kind; see Snapshot
+	ended  map[string]Part          // by kind; see Snapshot
+	runs   map[chan struct{}]string // their actors' paths; see BeginRun
 
 	dispatcher *dispatcher
 
@@ -89,7 +90,10 @@ type part struct {
 
 // NewTree returns the tree of a system.
 func NewTree(system *actor.ActorSystem, log *slog.Logger) *Tree {
-	return &Tree{system: system, log: log, dispatcher: newDispatcher(), parts: map[string]*part{}, ended: map[string]Part{}}
+	return &Tree{
+		system: system, log: log, dispatcher: newDispatcher(),
+		parts: map[string]*part{}, ended: map[string]Part{}, runs: map[chan struct{}]string{},
+	}
 }
 
 // System is the actor system whose parts the tree knows.

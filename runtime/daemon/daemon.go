@@ -130,10 +130,15 @@ func (d *Daemon) stop(ctx context.Context) error {
 	d.deploys.Close()
 	soon, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
-	defer shutdown.Start(d.o.Log, "leave the fleet", d.fleet.leave).Wait(soon)
+	writers := soon // these steps may write to the data directory
+	if !shutdown.Exits(ctx) {
+		writers, cancel = context.WithTimeout(context.Background(), shutdown.MinBudget)
+		defer cancel()
+	}
+	defer shutdown.Start(d.o.Log, "leave the fleet", d.fleet.leave).Wait(writers)
 	defer shutdown.Start(d.o.Log, "leave ZooKeeper", d.zooKeeper.Close).Wait(soon)
 	if d.watcherDone != nil {
-		defer shutdown.Start(d.o.Log, "stop watching the configuration", func() { <-d.watcherDone }).Wait(soon)
+		defer shutdown.Start(d.o.Log, "stop watching the configuration", func() { <-d.watcherDone }).Wait(writers)
 	}
 	if d.monitor != nil {
 		errs = append(errs, d.monitor.Close(soon))

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/runtime/internal/shutdown"
 )
 
 // ErrInterrupted is what a Standalone Run returns after SIGINT, or after a second
@@ -167,6 +168,9 @@ func (r runner) drain(why os.Signal, asked time.Time) error {
 	r.notify(fmt.Sprint("EXTEND_TIMEOUT_USEC=", (r.o.Config.Drain + closeAllowance).Microseconds()))
 	ctx, force := context.WithDeadline(context.Background(), asked.Add(r.o.Config.Drain))
 	defer force()
+	if r.o.Standalone {
+		ctx = shutdown.BeforeExit(ctx)
+	}
 	task.Go(task.Logged(r.o.Log, "shutdown"), func() { _ = r.Stop(ctx) }) // kept in stopErr
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()

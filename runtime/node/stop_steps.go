@@ -90,3 +90,9 @@ func (s *stopSteps) CloseClients(ctx context.Context) {
 }
 
 func (s *stopSteps) CloseServices(ctx context.Context) { s.kafka.close(ctx) }
+
+func (s *stopSteps) AwaitRuns(ctx context.Context) {
+	if err := s.env.tree.AwaitRuns(ctx); err != nil {
+		s.env.Log.Warn("a source or sink has not ended in time; exit before you use its files or the data directory again", "err", err)
+	}
+}

@@ -88,7 +88,9 @@ func (l *Loop) Start(ctx actor.Context) bool {
 	l.current, l.History.last = r, done
 	unbind := context.AfterFunc(supervise.IncarnationOf(ctx).Context(), func() { cancel(ErrHalted) })
 	fn, root, self := l.Run, ctx.ActorSystem().Root, ctx.Self()
+	end := l.Tree.BeginRun(self.Id)
 	task.Go(l.Tree.Owner(self.Id), func() {
+		defer end()
 		if previous != nil {
 			<-previous // the run of a crashed incarnation may still hold files and ports
 		}
@@ -159,7 +161,7 @@ func (l *Loop) answerHalts(ctx actor.Context) {
 	l.halting = nil
 }
 
-// Stop cancels the run of an actor that stops or restarts. It does not wait.
+// Stop cancels the run of an actor that stops or restarts. It does not wait; Tree.AwaitRuns does.
 func (l *Loop) Stop() {
 	if l.current != nil {
 		l.current.cancel(ErrHalted)

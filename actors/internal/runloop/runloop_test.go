@@ -123,6 +123,21 @@ func TestARestartedActorWaitsForTheRunOfItsPredecessor(t *testing.T) {
 	})
 }
 
+func TestTheTreeAwaitsARunThatOutlivesItsActor(t *testing.T) {
+	withLoop(t, slowToEnd, func(t *testing.T, h *harness) {
+		start := time.Now()
+		h.tree.System().Root.Stop(h.pid)
+		soon, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := h.tree.AwaitRuns(soon); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "loop") {
+			t.Errorf("after a second: got %v, want an error that names the actor", err)
+		}
+		if err := h.tree.AwaitRuns(t.Context()); err != nil || time.Since(start) != 10*time.Second {
+			t.Errorf("AwaitRuns returned %v after %v, want nil after 10s", err, time.Since(start))
+		}
+	})
+}
+
 func TestHaltRepliesAfterTheRunAndSurvivesARestart(t *testing.T) {
 	withLoop(t, slowToEnd, func(t *testing.T, h *harness) {
 		start := time.Now()

@@ -35,6 +35,9 @@ type Node interface {
 	CloseClients(ctx context.Context)
 	// CloseServices ends what serves the node's own clients and other nodes.
 	CloseServices(ctx context.Context)
+	// AwaitRuns waits for the sources and sinks that were cut off, which may still close files or
+	// save their state. It must return when ctx ends.
+	AwaitRuns(ctx context.Context)
 }
 
 // Tier has the steps of tiered storage. Each must return when its context ends.
@@ -95,6 +98,9 @@ func Run(ctx context.Context, log *slog.Logger, node Node, tier Tier) {
 	closeSoon(services, log, "stop the services", node.CloseServices)
 	if tier != nil {
 		tier.Stop(services)
+	}
+	if !Exits(ctx) {
+		node.AwaitRuns(until(services, time.Now().Add(MinBudget)))
 	}
 }
 

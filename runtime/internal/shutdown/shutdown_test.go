@@ -17,6 +17,8 @@ type fake struct {
 	// slow steps last as long as their context, and hung ones as long as the test.
 	slow, hung []string
 	panics     string
+	// stays is true of a process that does not exit after the stop.
+	stays bool
 
 	test  context.Context
 	start time.Time
@@ -53,6 +55,7 @@ func (f *fake) DrainAgents(ctx, _ context.Context) { f.do(ctx, "sinks") }
 func (f *fake) StopAgents(ctx context.Context)     { f.do(ctx, "sources") }
 func (f *fake) CloseClients(ctx context.Context)   { f.do(ctx, "clients") }
 func (f *fake) CloseServices(ctx context.Context)  { f.do(ctx, "services") }
+func (f *fake) AwaitRuns(ctx context.Context)      { f.do(ctx, "runs") }
 func (f *fake) BeginDrain(time.Duration)           {}
 func (f *fake) UploadBacklog(ctx context.Context)  { f.do(ctx, "backlog") }
 func (f *fake) AwaitPeers(ctx context.Context)     { f.do(ctx, "peers") }
@@ -65,6 +68,9 @@ func (f *fake) run(t *testing.T, tier Tier, limit func() (context.Context, conte
 		f.test, f.start, f.began = t.Context(), time.Now(), map[string]time.Duration{}
 		ctx, cancel := limit()
 		defer cancel()
+		if !f.stays {
+			ctx = BeforeExit(ctx)
+		}
 		Run(ctx, slog.New(slog.DiscardHandler), f, tier)
 		took = time.Since(f.start)
 	})
@@ -162,5 +168,27 @@ func TestCancelingEndsTheWaitsButNotTheClosing(t *testing.T) {
 	})
 	if want := time.Hour + 4*time.Millisecond; took != want {
 		t.Errorf("the stop took %s, want %s; %v had no time", took, want, f.expired)
+	}
+}
+
+func TestAProcessThatStaysWaitsForItsRunsWithinTheDeadline(t *testing.T) {
+	for _, drain := range drains {
+		f := &fake{stays: true, slow: []string{"sinks", "runs"}}
+		took := f.run(t, nil, within(drain))
+		if f.order[len(f.order)-1] != "runs" || slices.Contains(f.expired, "runs") || took >= max(drain, MinBudget) {
+			t.Errorf("with a drain of %s the steps began at %v and took %s", drain, f.began, took)
+		}
+	}
+}
+
+func TestCancelingLeavesTheRunsALimitedTime(t *testing.T) {
+	f := &fake{stays: true, slow: []string{"runs"}}
+	took := f.run(t, nil, func() (context.Context, context.CancelFunc) {
+		ctx, cancel := context.WithCancel(context.Background())
+		cancel()
+		return ctx, cancel
+	})
+	if waited := took - f.began["runs"]; waited != MinBudget {
+		t.Errorf("the runs had %s, want %s", waited, MinBudget)
 	}
 }
