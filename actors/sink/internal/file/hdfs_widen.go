@@ -295,8 +295,13 @@ func combine(earlier, later []widen.Change) []widen.Change {
 		i := slices.IndexFunc(all, func(other widen.Change) bool { return slices.Equal(other.Path, c.Path) })
 		if i < 0 {
 			all = append(all, c)
-		} else if c.DropSeconds { // the table has forgotten them
+			continue
+		}
+		if c.DropSeconds { // the table has forgotten them
 			all[i].Seconds, all[i].DropSeconds = c.Seconds, true
+		}
+		if c.Lists != nil { // and that the column was unfilled
+			all[i].Lists = c.Lists
 		}
 	}
 	return all

@@ -124,6 +124,21 @@ func merge(path string, to widen.Type, seconds ...string) widen.Change {
 	return c
 }
 
+// unfold is the change for a column at or below an object or list that a schema has declared late.
+func unfold(path string, to widen.Type, lists ...int) widen.Change {
+	c := change(path, to)
+	c.Lists, c.Repeated = lists, lists[len(lists)-1] > 0
+	return c
+}
+
+// unknownOf returns a row for each of these objects in _unknown.
+func unknownOf(objects ...string) (rows string) {
+	for _, object := range objects {
+		rows += fmt.Sprintf(`{"_unknown":%q}`+"\n", object)
+	}
+	return rows
+}
+
 type rewriteCase struct {
 	name       string
 	changes    []widen.Change
@@ -255,6 +270,42 @@ var rewriteCases = []rewriteCase{
 		to:   row("items "+item("long"), "_unknown string", "v string"),
 		rows: `{"items":[{"sku":"a"},{"sku":"b"}],"v_2":true,"_unknown":"{\"items.1.price\":7}"}`,
 		want: `{"items":[{"sku":"a"},{"sku":"b","price":7}],"v":"true"}`, moved: 2,
+	},
+	{
+		name:    "an object of _unknown becomes a struct, and leaves its other members there",
+		changes: []widen.Change{unfold("to.geo.lat", toDouble, 0, 0, 0), unfold("to.city", widen.Text, 0, 0)},
+		from:    row("id int", "_unknown string"),
+		to:      row("id int", "_unknown string", "to "+columnsOf("To", "geo "+columnsOf("Geo", "lat double"), "city string")),
+		rows:    unknownOf(`{"to":{"c\u0069ty":"a","geo":{"lat":1.5},"note":[1]}}`, `{"to":{"city":null,"geo":7}}`, `{"to":{}}`, `{"to":[1]}`) + `{"id":1}`,
+		want: `{"to":{"city":"a","geo":{"lat":1.5}},"_unknown":"{\"to.note\":[1]}"}
+			{"to":{},"_unknown":"{\"to.geo\":7}"}
+			{"to":{}}
+			{"_unknown":"{\"to\":[1]}"}
+			{"id":1}`,
+		moved: 2,
+	},
+	{
+		name:    "lists of _unknown become lists",
+		changes: []widen.Change{unfold("grid", toLong, 2), unfold("items.sizes", toLong, 1, 1)},
+		from:    row("_unknown string"),
+		to:      row("_unknown string", "grid [][]long", "items []"+columnsOf("Item", "sizes []long")),
+		rows:    unknownOf(`{"grid":[[1,null],[],null,[2]]}`, `{"items":[{"sizes":[3]},null,"x",{"sizes":[]}]}`),
+		want: `{"grid":[[1,null],[],null,[2]]}
+			{"items":[{"sizes":[3]},null,null,{"sizes":[]}],"_unknown":"{\"items.2\":\"x\"}"}`,
+		moved: 3,
+	},
+	{
+		name: "an object within a list that the file has", changes: []widen.Change{unfold("items.box.size", toLong, 1, 0, 0)},
+		from: row("items []"+columnsOf("Item", "sku string", "n int"), "_unknown string"),
+		to:   row("items []"+columnsOf("Item", "sku string", "n int", "box "+columnsOf("Box", "size long")), "_unknown string"),
+		rows: `{"items":[{"sku":"a"},null,{"n":2}],"_unknown":"{\"items.2.box\":{\"size\":7}}"}`,
+		want: `{"items":[{"sku":"a"},null,{"n":2,"box":{"size":7}}]}`, moved: 1,
+	},
+	{
+		name: "a repeated member and a name with a dot lose nothing", changes: []widen.Change{unfold("to.city", widen.Text, 0, 0)},
+		from: row("_unknown string"), to: row("_unknown string", "to "+columnsOf("To", "city string")),
+		rows: unknownOf(`{"to.city":"dotted","to":{"city":"first","city":"last"}}`),
+		want: `{"to":{"city":"last"},"_unknown":"{\"to.city\":\"dotted\",\"to.city_2\":\"first\"}"}`, moved: 1,
 	},
 	{
 		name: "JSON stays JSON", changes: []widen.Change{merge("v", widen.Type{Kind: datum.JSON}, "v_2")},

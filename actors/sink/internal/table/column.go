@@ -44,9 +44,10 @@ type column struct {
 	First string `json:"first,omitempty"`
 	UUID  bool   `json:"uuid,omitempty"` // of a Given Fixed
 
-	// Undeclared are members of this record that have gone to _unknown, and Unfilled says that this
-	// column's values of earlier rows are still there: see undeclared.go.
+	// Undeclared are members of this record that have gone to _unknown, and Unlisted says that any
+	// may have. Unfilled says that this column's values of earlier rows are still there: see undeclared.go.
 	Undeclared []string `json:"undeclared,omitempty"`
+	Unlisted   bool     `json:"unlisted,omitempty"`
 	Unfilled   bool     `json:"unfilled,omitempty"`
 
 	Fields []*column `json:"fields,omitempty"`

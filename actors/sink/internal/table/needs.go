@@ -131,6 +131,9 @@ func (s *Set) changeOf(t *table, n need) widen.Change {
 	path := t.Root.pathTo(n.column)
 	change := widen.Change{Path: s.namesOf(path), Field: fieldsOf(path), To: s.options.inFiles(n.to)}
 	change.Repeated = path[len(path)-1].Items != nil
+	if n.column.Unfilled {
+		change.Lists = listsOf(path)
+	}
 	for _, second := range t.Root.parentOf(path).secondsOf(path[len(path)-1]) {
 		change.Seconds = append(change.Seconds, second.Name)
 		change.To = join(change.To, s.options.inFiles(second.innermost().typ()))
@@ -200,6 +203,7 @@ func (s *Set) apply(t *table, change *widen.Change) {
 	field := path[len(path)-1]
 	c := field.innermost()
 	if !c.isScalar() {
+		c.Unfilled = false // of JSON, which holds any value
 		return
 	}
 	if to := join(c.typ(), change.To); s.options.inFiles(to) != s.options.inFiles(c.typ()) {

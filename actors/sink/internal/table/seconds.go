@@ -43,7 +43,7 @@ func (c *column) firstOf(f *column) *column {
 // appendSeconds appends the dotted paths of the second and the Unfilled columns below c.
 func (c *column) appendSeconds(paths []string, prefix string) []string {
 	for _, f := range c.Fields {
-		if first := c.firstOf(f); first != f && !first.Given || f.Unfilled {
+		if first := c.firstOf(f); first != f && !first.Given || f.innermost().Unfilled {
 			paths = append(paths, prefix+f.Name)
 		}
 		paths = f.innermost().appendSeconds(paths, prefix+f.Name+".")
@@ -91,7 +91,7 @@ func (s *Set) Merges(name string) ([]*Widening, error) {
 		first := t.Root.parentOf(path).firstOf(path[len(path)-1])
 		c := first.innermost()
 		switch {
-		case !c.isScalar():
+		case !c.isScalar() && !c.Unfilled:
 			return nil, fmt.Errorf("the column %s holds objects or JSON, which cannot be merged: name a column within it", name)
 		case c.Given, s.options.frozen():
 			return nil, fmt.Errorf("sluice may not change the column %s, since it has not made it or addColumns is false: merge it with the table's own engine", name)

@@ -325,6 +325,11 @@ var histories = map[string][]landing{
 		{jsonSchema(`{"properties":{"w":{"type":"number"},"x":{"type":"number"}}}`), `{"w":2}`, `w to double: {"v":null,"w":2.0,"x":null}`},
 		{jsonV(`{"type":"integer"}`), `{"w":1.5}`, `{"v":null,"w":1.5,"x":null}`},
 	},
+	"a JSON object is declared after its first values, and then a member of it": {
+		{jsonV(`{"type":"integer"}`), `{"w":{"a":[1],"b":2}}`, `{"v":null} {"w":{"a":[1],"b":2}}`},
+		{jsonSchema(`{"properties":{"w":{"properties":{"a":{"type":"array","items":{"type":"integer"}}}}}}`), `{}`, `w.a to long: {"v":null,"w":null}`},
+		{jsonSchema(`{"properties":{"w":{"properties":{"b":{"type":"integer"}}}}}`), `{}`, `w.b to long: {"v":null,"w":null}`},
+	},
 	"JSON numbers keep their digits": {
 		{jsonV(`{"type":"integer"}`), `{"v":39945030397099810}`, `{"v":39945030397099810}`},
 		{jsonV(`{"type":"number"}`), `{"v":0.30000000000000004}`, `v to double: {"v":0.30000000000000004}`},
@@ -458,6 +463,18 @@ func TestOnlyUnknownMembersAreRejectedOrIgnored(t *testing.T) {
 	if row, err := newSink(t, Options{RejectUnknown: true}).land(r); fmt.Sprint(err) != `field v: the schema has no field "x"` {
 		t.Errorf("the row is %s (%v), want a refusal of x", row, err)
 	}
+}
+
+func TestAMemberIsFilledThoughItsObjectHasHadTooManyToRemember(t *testing.T) {
+	var members []string
+	for i := range 2 * maxUndeclared {
+		members = append(members, fmt.Sprintf(`"m%d":1`, i))
+	}
+	s := newSink(t, Options{})
+	if _, err := s.land(Record{Value: valueOf(t, jsonV(`{"type":"integer"}`), "{"+strings.Join(members, ",")+`,"w":1}`)}); err != nil {
+		t.Fatal(err)
+	}
+	s.mustLand(Record{Value: valueOf(t, jsonSchema(`{"properties":{"w":{"type":"integer"}}}`), `{"w":2}`)}, `w to long: {"v":null,"w":2}`)
 }
 
 func TestEqualMapsAreEqualRows(t *testing.T) {

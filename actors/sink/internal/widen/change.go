@@ -20,6 +20,9 @@ type Change struct {
 	To    Type     `json:"to"`
 	// Repeated says that the column is a list or map, whose items get the type To.
 	Repeated bool `json:"repeated,omitempty"`
+	// Lists counts, for each step of Field, the lists that its column nests. It is nil unless an
+	// object or a list on that path may be in _unknown as a whole: see unfold.go.
+	Lists []int `json:"lists,omitempty"`
 	// Seconds are the columns beside it, such as NAME_2, in which releases up to 65756b96 have put
 	// values of the field. They fill the column where it is null.
 	Seconds []string `json:"seconds,omitempty"`

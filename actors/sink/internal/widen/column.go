@@ -44,8 +44,12 @@ func (c *Converter) newColumn(record *datum.Type, change *Change) (*column, erro
 	case col.own.at >= 0:
 	case len(col.seconds) > 0:
 		col.own.typ = nullable(col.seconds[0].typ)
-	case fromUnknown && !change.Repeated && (change.To.Kind != datum.Fixed || change.To.Precision > 0):
+	case !fromUnknown, change.To.Kind == datum.Fixed && change.To.Precision == 0:
+		return nil, nil
+	case !change.Repeated:
 		col.own.typ = datum.Nullable(change.To.datum(c.strict))
+	case change.unfolds():
+		col.own.typ = change.inLists(len(change.Path)-1, change.To.datum(c.strict))
 	default:
 		return nil, nil
 	}
@@ -177,6 +181,8 @@ func (col *column) newStep(from, to *datum.Type, own bool) step {
 	}
 	items := col.converter.eachItem(value, len(col.change.Path)-1, col.newStep(value.Items, valueOf(to).Items, own))
 	switch {
+	case from.Kind == datum.Union && own && col.change.unfolds(): // no other column is in its lists
+		return col.converter.unfolding(value, col.change, len(col.change.Path)-1, unlessNull(items))
 	case from.Kind == datum.Union:
 		return unlessNull(items)
 	case to.Kind == datum.Union:

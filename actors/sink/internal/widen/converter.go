@@ -18,6 +18,9 @@ type Converter struct {
 	// mayHaveUnknown is false if _unknown is missing, or known to be null in all rows.
 	mayHaveUnknown bool
 	strict         bool // see parquet.ParseStrictSchema
+	// copiesColumns says that it sees only a part of each row, and so must keep the nulls of the
+	// structs and lists that the rows have: see parquet.Edit.
+	copiesColumns bool
 }
 
 // NewConverter takes the record type of rows, in which a union is of null and one other type, in
@@ -72,7 +75,7 @@ type record struct {
 type field struct {
 	column *column
 	below  step
-	at     int // in from
+	at     int // in from; -1 if that lacks it
 }
 
 func (c *Converter) newRecord(from *datum.Type, changes []Change, depth int) (*record, error) {
@@ -82,21 +85,28 @@ func (c *Converter) newRecord(from *datum.Type, changes []Change, depth int) (*r
 		r.fields, p.to = append(r.fields, field{at: i}), append(p.to, f)
 	}
 	for i := range changes {
-		if len(changes[i].Path) != depth+1 {
-			continue
+		var err error
+		name := changes[i].Path[depth]
+		switch {
+		case len(changes[i].Path) == depth+1:
+			err = p.addColumn(c, &changes[i])
+		case c.mayHaveUnknown && changes[i].unfolds() && !p.has(name):
+			err = p.addStruct(c, &changes[i], changesBelow(changes, depth, name), depth)
 		}
-		if err := p.addColumn(c, &changes[i]); err != nil {
-			return nil, datum.InField(changes[i].Path[depth], err)
+		if err != nil {
+			return nil, datum.InField(name, err)
 		}
 	}
 	for i, f := range from.Fields {
-		below := slices.DeleteFunc(slices.Clone(changes), func(change Change) bool {
-			return len(change.Path) <= depth+1 || change.Path[depth] != f.Name
-		})
+		below := changesBelow(changes, depth, f.Name)
 		if len(below) == 0 {
 			continue
 		}
-		n, err := c.newNested(f.Type, below, depth)
+		var unfolded *Change
+		if at := slices.IndexFunc(below, func(change Change) bool { return change.unfolds() }); at >= 0 && !c.copiesColumns {
+			unfolded = &below[at]
+		}
+		n, err := c.newNested(f.Type, below, depth, unfolded)
 		if err != nil {
 			return nil, datum.InField(f.Name, err)
 		}
@@ -110,6 +120,13 @@ func (c *Converter) newRecord(from *datum.Type, changes []Change, depth int) (*r
 	}
 	p.finish()
 	return r, nil
+}
+
+// changesBelow returns those of the columns within the field of this name at Path[depth].
+func changesBelow(changes []Change, depth int, name string) []Change {
+	return slices.DeleteFunc(slices.Clone(changes), func(change Change) bool {
+		return len(change.Path) <= depth+1 || change.Path[depth] != name
+	})
 }
 
 // recordPlan is a record while it is made. Until finish, fields and to begin with those of from.
@@ -132,12 +149,33 @@ func (p *recordPlan) addColumn(c *Converter, change *Change) error {
 		p.fields[at].column, p.to[at].Type, p.read[at] = col, col.to, p.from.Fields[at].Type
 		return nil
 	}
-	p.fields = append(p.fields, field{column: col})
-	p.to = append(p.to, datum.Field{Name: change.Path[len(change.Path)-1], Type: col.to})
-	if len(change.Path) > 1 && p.read[0] == nil { // some field must show where the record is
+	p.add(field{column: col, at: -1}, change, len(change.Path)-1, col.to)
+	return nil
+}
+
+// addStruct adds the struct, or the lists of structs, at Path[depth] of a change, with the columns below it.
+func (p *recordPlan) addStruct(c *Converter, change *Change, below []Change, depth int) error {
+	if change.stepsTo(depth) < 1 {
+		return nil
+	}
+	n, err := c.newNested(change.inLists(depth, datum.RecordOf()), below, depth, change)
+	if n.read != nil {
+		p.add(field{below: n.step, at: -1}, change, depth, n.to)
+	}
+	return err
+}
+
+// add appends the field at Path[depth] of a change, which the rows lack.
+func (p *recordPlan) add(f field, change *Change, depth int, to *datum.Type) {
+	p.fields = append(p.fields, f)
+	p.to = append(p.to, datum.Field{Name: change.Path[depth], Type: to})
+	if depth > 0 && len(p.read) > 0 && p.read[0] == nil { // some field must show where the record is
 		p.read[0] = p.from.Fields[0].Type
 	}
-	return nil
+}
+
+func (p *recordPlan) has(name string) bool {
+	return slices.ContainsFunc(p.to, func(f datum.Field) bool { return f.Name == name })
 }
 
 func (p *recordPlan) finish() {
@@ -154,7 +192,7 @@ func (p *recordPlan) finish() {
 		}
 	}
 	p.fields, p.record.to = fields, new(*p.from).SetFields(to...)
-	if read != nil {
+	if read != nil || len(fields) > len(p.from.Fields) && len(p.read) == 0 { // the latter is from addStruct
 		p.record.read = datum.RecordOf(read...)
 	}
 }
@@ -171,6 +209,8 @@ func (r *record) join(dst []byte) (_ []byte, err error) {
 		switch {
 		case f.column != nil:
 			dst, err = f.column.append(dst, r.values)
+		case f.at < 0:
+			dst, err = f.below(dst, nullDatum)
 		case f.below != nil:
 			dst, err = f.below(dst, r.values[f.at])
 		case f.at == r.unknownAt: // later fields may yet take from it
@@ -196,14 +236,18 @@ type nested struct {
 }
 
 // newNested is for the type of the field at Path[depth] of the changes, or for a part of that type.
-func (c *Converter) newNested(from *datum.Type, changes []Change, depth int) (n nested, err error) {
+// unfolded, unless nil, is the change by whose path its nulls unfold.
+func (c *Converter) newNested(from *datum.Type, changes []Change, depth int, unfolded *Change) (n nested, err error) {
 	switch from.Kind {
 	case datum.Union:
-		if n, err = c.newNested(from.Branches[1], changes, depth); n.read != nil {
+		if n, err = c.newNested(from.Branches[1], changes, depth, unfolded); n.read != nil {
 			n = nested{unlessNull(n.step), datum.Nullable(n.to), datum.Nullable(n.read)}
+			if unfolded != nil {
+				n.step = c.unfolding(from.Branches[1], unfolded, depth, n.step)
+			}
 		}
 	case datum.Array, datum.Map:
-		if n, err = c.newNested(from.Items, changes, depth); n.read != nil {
+		if n, err = c.newNested(from.Items, changes, depth, unfolded); n.read != nil {
 			n = nested{c.eachItem(from, depth, n.step), withItems(from, n.to), withItems(from, n.read)}
 		}
 	case datum.Record:

@@ -44,6 +44,7 @@ func (f *File) newConverter(from *datum.Type) (*Converter, error) {
 	c := &Converter{
 		mayHaveUnknown: unknownAt(from) >= 0 && !f.file.IsNull(unknownColumn),
 		strict:         f.file.Type().Fields[0].ID == 0, // the other layouts always have ids
+		copiesColumns:  true,
 	}
 	return c, c.plan(from, f.changes)
 }

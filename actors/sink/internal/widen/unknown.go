@@ -22,11 +22,12 @@ func unknownAt(row *datum.Type) int {
 
 // unknown is the column _unknown of one row.
 type unknown struct {
-	entries []entry // in the object's order
-	sorted  []int   // of the entries that load has found, by key
-	changed bool
-	usable  bool       // it is null or an object, and not some text that another writer has put there
-	items   []position // the lists and maps that the conversion is in, outermost first
+	entries  []entry        // in the object's order
+	sorted   []int          // of the entries that load has found, by key
+	unfolded map[string]int // the entries that unfold has added, by key
+	changed  bool
+	usable   bool       // it is null or an object, and not some text that another writer has put there
+	items    []position // the lists and maps that the conversion is in, outermost first
 
 	key, keys, text, encoded []byte
 }
@@ -47,6 +48,7 @@ type position struct {
 // load takes the column's datum, and keeps parts of it.
 func (u *unknown) load(data []byte) {
 	u.entries, u.sorted, u.keys, u.changed = u.entries[:0], u.sorted[:0], u.keys[:0], false
+	clear(u.unfolded)
 	if u.usable = data[0] == datum.NullBranch; u.usable {
 		return
 	}
@@ -65,17 +67,23 @@ func (u *unknown) load(data []byte) {
 }
 
 // find returns the entry of a change's field at the current position, or nil.
-func (u *unknown) find(change *Change) *entry {
-	if len(u.sorted) == 0 || len(change.Field) == 0 {
+func (u *unknown) find(change *Change) *entry { return u.findAt(change, len(change.Field)) }
+
+// findAt is find for the first steps of that field's path. It leaves the key in u.key.
+func (u *unknown) findAt(change *Change, steps int) *entry {
+	if len(u.sorted) == 0 || steps == 0 {
 		return nil
 	}
-	if e := u.lookup(u.keyOf(change)); e != nil && !e.removed {
+	if e := u.lookup(u.keyOf(change, steps)); e != nil && !e.removed {
 		return e
 	}
 	return nil
 }
 
 func (u *unknown) lookup(key []byte) *entry {
+	if at, found := u.unfolded[string(key)]; found {
+		return &u.entries[at]
+	}
 	i, found := slices.BinarySearchFunc(u.sorted, key, func(at int, key []byte) int { return bytes.Compare(u.entries[at].key, key) })
 	if !found {
 		return nil
@@ -84,9 +92,9 @@ func (u *unknown) lookup(key []byte) *entry {
 }
 
 // keyOf returns a key such as items.0.price, which is valid until the next call.
-func (u *unknown) keyOf(change *Change) []byte {
+func (u *unknown) keyOf(change *Change, steps int) []byte {
 	key, items := u.key[:0], u.items
-	for i, name := range change.Field {
+	for i, name := range change.Field[:steps] {
 		if i > 0 {
 			key = append(key, '.')
 		}
@@ -110,7 +118,7 @@ func (u *unknown) add(change *Change, value []byte) {
 	if !u.usable {
 		return
 	}
-	first := u.keyOf(change)
+	first := u.keyOf(change, len(change.Field))
 	key := slices.Clone(first)
 	for n := 2; slices.ContainsFunc(u.entries, func(e entry) bool { return !e.removed && bytes.Equal(e.key, key) }); n++ {
 		key = strconv.AppendInt(append(key[:len(first)], '_'), int64(n), 10)

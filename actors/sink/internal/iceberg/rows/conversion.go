@@ -90,7 +90,11 @@ func (c *Conversion) formerFields(fields []iceberg.NestedField, path []string) [
 			from[i].ID, from[i].Type = former.ID, former.Type
 		}
 		to := givenColumn(innermost(f).Type)
-		change := widen.Change{Path: path, Field: column.Field, To: widen.Type{Kind: to.Kind, Clock: to.Clock, Precision: to.Precision, Scale: to.Scale}}
+		change := widen.Change{Path: path, Field: column.Field, Lists: column.Lists}
+		change.To = widen.Type{Kind: to.Kind, Clock: to.Clock, Precision: to.Precision, Scale: to.Scale}
+		if column.JSON {
+			change.To.Kind = datum.JSON
+		}
 		from = withSeconds(from, column.Seconds, &change)
 		c.changes = append(c.changes, change)
 		if len(path) == 1 {

@@ -27,7 +27,10 @@ type Widened struct {
 type widenedColumn struct {
 	// ID is the field id that the scalars have now.
 	ID    int      `json:"id"`
-	Field []string `json:"field"` // see widen.Change
+	Field []string `json:"field"`           // see widen.Change
+	Lists []int    `json:"lists,omitempty"` // likewise
+	// JSON says that its text is JSON, which the schema does not.
+	JSON bool `json:"json,omitempty"`
 	// Formers are what the column has been, the earliest first.
 	Formers []iceberg.NestedField `json:"formers,omitempty"`
 	// Seconds are columns beside it that have had values of its field.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
 	"github.com/sluicehq/sluice/actors/sink/internal/widen"
+	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 
 // ErrNoColumn says that another program has dropped or renamed the column of a table.Widening.
@@ -105,6 +106,10 @@ func (w *Wider) apply(fields []iceberg.NestedField, record *table.Column, path [
 	if change.Field != nil {
 		noted.Field = change.Field
 	}
+	if change.Lists != nil {
+		noted.Lists = change.Lists
+	}
+	noted.JSON = change.To.Kind == datum.JSON
 	if noted.ID != innermost(old).ID {
 		noted.Formers = append(slices.Clip(noted.Formers), old)
 	}
