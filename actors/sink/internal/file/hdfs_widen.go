@@ -223,6 +223,7 @@ func (w *widener) decide(ctx context.Context, need *wideningNeed) error {
 		return err
 	}
 	w.known[job.Table].settle(job.Changes)
+	w.status.setSeconds(w.tables.SecondColumns()) // a column whose filling is refused makes no dead letter to show it
 	return nil
 }
 

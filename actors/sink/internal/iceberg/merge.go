@@ -57,7 +57,7 @@ func (s *sink) mergesOf(ctx context.Context, name, column string) ([]*table.Wide
 	return maker.Merges(column)
 }
 
-// adviseOn shows the second columns of a table. One that cannot be used says so when it gets a record.
+// adviseOn shows the second and the unfilled columns of a table. One that cannot be used says so when it gets a record.
 func (s *sink) adviseOn(ctx context.Context, name string) {
 	t, err := s.committer.tables.get(ctx, name)
 	if err != nil || t.Properties[rows.MappingProperty] == "" {

@@ -218,6 +218,7 @@ func (s *sink) widen(ctx context.Context, name string, job *table.Widening) erro
 		}
 	}
 	_, err := s.committer.widen(ctx, name, job, nil)
+	s.adviseOn(ctx, name) // a column whose filling is refused makes no dead letter to show it
 	return err
 }
 

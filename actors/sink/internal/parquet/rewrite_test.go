@@ -308,6 +308,13 @@ var rewriteCases = []rewriteCase{
 		want: `{"to":{"city":"last"},"_unknown":"{\"to.city\":\"dotted\",\"to.city_2\":\"first\"}"}`, moved: 1,
 	},
 	{
+		name:    "a name with a dot is no member of an object",
+		changes: []widen.Change{unfold("to.city", widen.Text, 0, 0), {Path: []string{"to_city"}, Field: []string{"to.city"}, To: widen.Text}},
+		from:    row("_unknown string"), to: row("_unknown string", "to "+columnsOf("To", "city string"), "to_city string"),
+		rows: unknownOf(`{"to.city":"dotted","to":{}}`, `{"to":{"city":"nested"}}`),
+		want: `{"to":{},"to_city":"dotted"}` + "\n" + `{"to":{"city":"nested"}}`, moved: 2,
+	},
+	{
 		name: "JSON stays JSON", changes: []widen.Change{merge("v", widen.Type{Kind: datum.JSON}, "v_2")},
 		from: row("v string", "v_2 string", "_unknown string"), to: row("v string", "_unknown string"),
 		rows: `{"v":"\"a\""}` + "\n" + `{"v_2":"b"}` + "\n" + `{"_unknown":"{\"v\":[1]}"}`,

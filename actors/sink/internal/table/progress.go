@@ -46,7 +46,7 @@ func (w *Widening) Describe(from *datum.Type) string {
 	var columns []string
 	for _, c := range w.Changes {
 		text := strings.Join(c.Path, ".")
-		if old := typeAt(from, c.Path); old != nil && scalarTypeOf(old) != c.To {
+		if old := typeAt(from, c.Path); old != nil && scalarTypeOf(old) != c.To && c.To.Kind != datum.JSON { // files have JSON as text
 			text += " from " + nameOfType(scalarTypeOf(old))
 		}
 		columns = append(columns, text+" to "+nameOfType(c.To))

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/widen"
+	"github.com/sluicehq/sluice/internal/schema/datum"
 	"github.com/sluicehq/sluice/internal/text/plural"
 )
 
@@ -90,9 +91,11 @@ func (s *Set) Merges(name string) ([]*Widening, error) {
 		found = true
 		first := t.Root.parentOf(path).firstOf(path[len(path)-1])
 		c := first.innermost()
+		isRival := func(f *column) bool { return f != first && f.Field == first.Field }
+		isOnlyJSON := c.Kind == datum.JSON && !slices.ContainsFunc(t.Root.parentOf(path).Fields, isRival)
 		switch {
-		case !c.isScalar() && !c.Unfilled:
-			return nil, fmt.Errorf("the column %s holds objects or JSON, which cannot be merged: name a column within it", name)
+		case !c.isScalar() && !isOnlyJSON:
+			return nil, fmt.Errorf("the column %s holds objects, or JSON beside another column, which cannot be merged: name a column within it", name)
 		case c.Given, s.options.frozen():
 			return nil, fmt.Errorf("sluice may not change the column %s, since it has not made it or addColumns is false: merge it with the table's own engine", name)
 		}

@@ -465,16 +465,23 @@ func TestOnlyUnknownMembersAreRejectedOrIgnored(t *testing.T) {
 	}
 }
 
-func TestAMemberIsFilledThoughItsObjectHasHadTooManyToRemember(t *testing.T) {
-	var members []string
+func TestAMemberIsFilledThoughTheTableCouldNotRememberItsName(t *testing.T) {
+	var many string
 	for i := range 2 * maxUndeclared {
-		members = append(members, fmt.Sprintf(`"m%d":1`, i))
+		many += fmt.Sprintf(`"m%d":1,`, i)
 	}
-	s := newSink(t, Options{})
-	if _, err := s.land(Record{Value: valueOf(t, jsonV(`{"type":"integer"}`), "{"+strings.Join(members, ",")+`,"w":1}`)}); err != nil {
-		t.Fatal(err)
+	for name, before := range map[string]string{"w": many, strings.Repeat("w", maxMemberBytes+1): ""} {
+		s, record := newSink(t, Options{}), fmt.Sprintf(`{%s%q:1}`, before, name)
+		declaring := jsonSchema(fmt.Sprintf(`{"properties":{%q:{"type":"integer"}}}`, name))
+		for _, version := range []schema.Definition{jsonV(`{"type":"integer"}`), declaring} {
+			if _, err := s.land(Record{Value: valueOf(t, version, record)}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if !strings.HasSuffix(s.widened, "w to long") {
+			t.Errorf("%s asks for %q, want its column filled", name, s.widened)
+		}
 	}
-	s.mustLand(Record{Value: valueOf(t, jsonSchema(`{"properties":{"w":{"type":"integer"}}}`), `{"w":2}`)}, `w to long: {"v":null,"w":2}`)
 }
 
 func TestEqualMapsAreEqualRows(t *testing.T) {

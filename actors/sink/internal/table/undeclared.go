@@ -23,7 +23,7 @@ type undeclared struct {
 // onUndeclared is the Encoder's OnUnknown. It collects the members that the table does not remember yet.
 func (s *Set) onUndeclared(t *datum.Type, name, value []byte) {
 	record := s.current.places[t].column
-	if record == nil || record.Unlisted || len(record.Undeclared)+len(s.undeclared) >= maxUndeclared || len(name) > maxMemberBytes {
+	if record == nil || record.Unlisted || len(record.Undeclared)+len(s.undeclared) >= maxUndeclared {
 		return
 	}
 	isKnown := slices.ContainsFunc(record.Undeclared, func(known string) bool { return known == string(name) })
@@ -43,7 +43,7 @@ func (s *Set) rememberUndeclared(table string) bool {
 		}
 	}
 	for _, u := range s.undeclared {
-		if u.record.Unlisted || len(u.record.Undeclared) >= maxUndeclared {
+		if u.record.Unlisted || len(u.record.Undeclared) >= maxUndeclared || len(u.name) > maxMemberBytes {
 			u.record.Undeclared, u.record.Unlisted = nil, true
 		}
 	}

@@ -29,11 +29,11 @@ var ErrNoTable = errors.New("it keeps no table whose columns follow the records:
 
 const secondsNamedMax = 3
 
-// MergeAdvice names a sink's second columns, and the command that calls Merger.Merge. It is "" without any.
+// MergeAdvice names a sink's second and unfilled columns, and the command that calls Merger.Merge. It is "" without any.
 func MergeAdvice(agent, sink string, seconds []string) string {
 	if len(seconds) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("values lie in a second column (%s), where a query by their field's name misses them; run sluice table merge %s %s %s",
+	return fmt.Sprintf("values lie in a second column or in _unknown (%s), where a query by their field's name misses them; run sluice table merge %s %s %s",
 		plural.Some(seconds, secondsNamedMax), agent, sink, seconds[0])
 }

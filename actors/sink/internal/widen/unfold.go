@@ -38,27 +38,36 @@ func (c *Converter) unfolding(t *datum.Type, change *Change, depth int, next ste
 		return next
 	}
 	return func(dst, data []byte) ([]byte, error) {
+		u := &c.unknown
 		if data[0] == datum.NullBranch {
-			data = c.unknown.unfold(c.unknown.findAt(change, steps), t)
+			defer func(outer map[string]int) { u.unfolded = outer }(u.unfolded)
+			data = u.unfold(u.findAt(change, steps), t)
 		}
 		return next(dst, data)
 	}
 }
 
-// unfold returns the nullable datum of t for an entry, which may be nil. It is null for one of another shape.
+// unfold returns the nullable datum of t for an entry, which may be nil. It is null for one of
+// another shape. Otherwise lookups find only its members or items, until the caller resets
+// u.unfolded: a member named "to.city" beside the object "to" is not its city.
 func (u *unknown) unfold(e *entry, t *datum.Type) []byte {
 	isList := t.Kind == datum.Array
 	if e == nil || isList && e.value[0] != '[' || !isList && e.value[0] != '{' {
 		return nullDatum
 	}
 	u.remove(e)
-	prefix := slices.Concat(u.key, []byte("."))
+	u.unfolded, u.mayRepeat = map[string]int{}, true
 	values, count := jsonscan.Open(e.value), 0
 	for value := values.Next(); value != nil; value = values.Next() {
+		key := slices.Concat(u.key, []byte("."))
 		if isList {
-			u.addUnfolded(strconv.AppendInt(slices.Clone(prefix), int64(count), 10), value)
+			key = strconv.AppendInt(key, int64(count), 10)
 		} else {
-			u.addUnfolded(jsonscan.Unescape(slices.Clone(prefix), value[1:len(value)-1]), values.Next())
+			key, value = jsonscan.Unescape(key, value[1:len(value)-1]), values.Next()
+		}
+		if value[0] != 'n' {
+			u.unfolded[string(key)] = len(u.entries) // of a repeated member, the column gets the last
+			u.entries = append(u.entries, entry{key: key, value: value})
 		}
 		count++
 	}
@@ -69,19 +78,17 @@ func (u *unknown) unfold(e *entry, t *datum.Type) []byte {
 	return append(data, slices.Repeat(nullDatum, len(t.Fields))...)
 }
 
-// addUnfolded adds the entry that a lookup of key finds from now on. If a repeated member or a name
-// with a dot has that key already, both stay, and the new one is stored with a number.
-func (u *unknown) addUnfolded(key, value []byte) {
-	if value[0] == 'n' {
-		return
+// numberRepeats makes the keys differ, as datum.Unmapped does for a new row.
+func (u *unknown) numberRepeats() {
+	uses := map[string]int{}
+	for i, e := range u.entries {
+		if e.removed {
+			continue
+		}
+		key := string(e.key)
+		for uses[key]++; uses[key] > 1; uses[key]++ {
+			key += "_" + strconv.Itoa(uses[key])
+		}
+		u.entries[i].key = []byte(key)
 	}
-	stored := key
-	for n := len(u.entries); u.lookup(stored) != nil; n++ {
-		stored = strconv.AppendInt(slices.Concat(key, []byte("_")), int64(n), 10)
-	}
-	if u.unfolded == nil {
-		u.unfolded = map[string]int{}
-	}
-	u.unfolded[string(key)], u.unfolded[string(stored)] = len(u.entries), len(u.entries)
-	u.entries = append(u.entries, entry{key: stored, value: value})
 }

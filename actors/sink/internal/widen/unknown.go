@@ -22,12 +22,14 @@ func unknownAt(row *datum.Type) int {
 
 // unknown is the column _unknown of one row.
 type unknown struct {
-	entries  []entry        // in the object's order
-	sorted   []int          // of the entries that load has found, by key
-	unfolded map[string]int // the entries that unfold has added, by key
-	changed  bool
-	usable   bool       // it is null or an object, and not some text that another writer has put there
-	items    []position // the lists and maps that the conversion is in, outermost first
+	entries []entry // in the object's order
+	sorted  []int   // of the entries that load has found, by key
+	changed bool
+	usable  bool       // it is null or an object, and not some text that another writer has put there
+	items   []position // the lists and maps that the conversion is in, outermost first
+
+	unfolded  map[string]int // the entries of the innermost unfolded object or list that it is in, by key; else nil
+	mayRepeat bool           // unfold has added keys
 
 	key, keys, text, encoded []byte
 }
@@ -48,7 +50,7 @@ type position struct {
 // load takes the column's datum, and keeps parts of it.
 func (u *unknown) load(data []byte) {
 	u.entries, u.sorted, u.keys, u.changed = u.entries[:0], u.sorted[:0], u.keys[:0], false
-	clear(u.unfolded)
+	u.mayRepeat = false
 	if u.usable = data[0] == datum.NullBranch; u.usable {
 		return
 	}
@@ -83,6 +85,9 @@ func (u *unknown) findAt(change *Change, steps int) *entry {
 func (u *unknown) lookup(key []byte) *entry {
 	if at, found := u.unfolded[string(key)]; found {
 		return &u.entries[at]
+	}
+	if u.unfolded != nil {
+		return nil
 	}
 	i, found := slices.BinarySearchFunc(u.sorted, key, func(at int, key []byte) int { return bytes.Compare(u.entries[at].key, key) })
 	if !found {
@@ -128,6 +133,9 @@ func (u *unknown) add(change *Change, value []byte) {
 
 // encode returns the column's datum, which is null without entries. It is valid until the next call.
 func (u *unknown) encode() []byte {
+	if u.mayRepeat {
+		u.numberRepeats()
+	}
 	u.text = append(u.text[:0], '{')
 	for _, e := range u.entries {
 		if !e.removed {
