@@ -32,7 +32,7 @@ import (
 	"github.com/sluicehq/sluice/topologies/javaclass"
 )
 
-// How long a failed start may drain, and how long API requests and watchers may outlast the node.
+// How long a failed start may drain, and how long API requests and other last steps may outlast the node.
 const (
 	abortTimeout = 5 * time.Second
 	closeTimeout = 200 * time.Millisecond
@@ -105,7 +105,8 @@ func (d *Daemon) Done() <-chan struct{} { return d.done }
 
 // Stop lets the sinks empty the memory channels, and closes the listeners and the store, all by
 // the deadline of ctx; see [node.Node.Stop]. Events in durable channels stay on disk. Later
-// calls wait for the first and return its result.
+// calls wait for the first and return its result. A configuration watcher or an edge host's link
+// that hangs can add two seconds.
 func (d *Daemon) Stop(ctx context.Context) error {
 	d.stopOnce.Do(func() {
 		defer close(d.done)
@@ -130,7 +131,7 @@ func (d *Daemon) stop(ctx context.Context) error {
 	d.deploys.Close()
 	soon, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
-	writers := soon // these steps may write to the data directory
+	writers := soon // bounds the steps that may write to the data directory
 	if !shutdown.Exits(ctx) {
 		writers, cancel = context.WithTimeout(context.Background(), shutdown.MinBudget)
 		defer cancel()

@@ -301,7 +301,7 @@ func combine(earlier, later []widen.Change) []widen.Change {
 		if c.DropSeconds { // the table has forgotten them
 			all[i].Seconds, all[i].DropSeconds = c.Seconds, true
 		}
-		if c.Lists != nil { // and that the column was unfilled
+		if c.Lists != nil { // the table has forgotten that the column was unfilled
 			all[i].Lists = c.Lists
 		}
 	}

@@ -91,8 +91,8 @@ func (s *Set) Merges(name string) ([]*Widening, error) {
 		found = true
 		first := t.Root.parentOf(path).firstOf(path[len(path)-1])
 		c := first.innermost()
-		isRival := func(f *column) bool { return f != first && f.Field == first.Field }
-		isOnlyJSON := c.Kind == datum.JSON && !slices.ContainsFunc(t.Root.parentOf(path).Fields, isRival)
+		sharesField := func(f *column) bool { return f != first && f.Field == first.Field }
+		isOnlyJSON := c.Kind == datum.JSON && !slices.ContainsFunc(t.Root.parentOf(path).Fields, sharesField)
 		switch {
 		case !c.isScalar() && !isOnlyJSON:
 			return nil, fmt.Errorf("the column %s holds objects, or JSON beside another column, which cannot be merged: name a column within it", name)

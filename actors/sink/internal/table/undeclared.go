@@ -11,7 +11,7 @@ import (
 // such a column asks for a Widening to its own type, by which the sink moves the values into it.
 // For an object or a list, each column below it does.
 
-// maxUndeclared bounds the names of one record, whose keys may be ids. It is then Unlisted.
+// maxUndeclared bounds the names of one record, whose keys may be ids. One with that many is Unlisted.
 const maxUndeclared = 100
 
 // undeclared is a member of a record that has no column for it.
@@ -41,8 +41,6 @@ func (s *Set) rememberUndeclared(table string) bool {
 		if !slices.Contains(u.record.Undeclared, u.name) {
 			u.record.Undeclared = append(u.record.Undeclared, u.name)
 		}
-	}
-	for _, u := range s.undeclared {
 		if u.record.Unlisted || len(u.record.Undeclared) >= maxUndeclared || len(u.name) > maxMemberBytes {
 			u.record.Undeclared, u.record.Unlisted = nil, true
 		}

@@ -192,7 +192,8 @@ func (p *recordPlan) finish() {
 		}
 	}
 	p.fields, p.record.to = fields, new(*p.from).SetFields(to...)
-	if read != nil || len(fields) > len(p.from.Fields) && len(p.read) == 0 { // the latter is from addStruct
+	isNewStruct := len(p.from.Fields) == 0 && len(fields) > 0 // it changes, though it has nothing to read: see addStruct
+	if read != nil || isNewStruct {
 		p.record.read = datum.RecordOf(read...)
 	}
 }

@@ -78,7 +78,8 @@ func (u *unknown) unfold(e *entry, t *datum.Type) []byte {
 	return append(data, slices.Repeat(nullDatum, len(t.Fields))...)
 }
 
-// numberRepeats makes the keys differ, as datum.Unmapped does for a new row.
+// numberRepeats makes the keys differ, as datum.Unmapped does for a new row. That type has a size
+// limit, and a stored row cannot be refused.
 func (u *unknown) numberRepeats() {
 	uses := map[string]int{}
 	for i, e := range u.entries {
