@@ -38,3 +38,6 @@ func (t *Transport) Dials(address string) bool {
 	v, err := t.Server().Varz(nil)
 	return err == nil && slices.Contains(v.Cluster.URLs, address)
 }
+
+// Fate decides what becomes of a frame.
+func (n *MemoryNet) Fate(f Frame) Fate { return n.fate(f) }

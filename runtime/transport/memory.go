@@ -17,9 +17,15 @@ type MemoryNet struct {
 	nodes  map[int32][]*memory // usually one each
 	cut    map[[2]int32]bool
 	faults Faults
-	random *rand.Rand
+	random map[flow]*rand.Rand
 	lose   [lanes]int // frames
 	max    int
+}
+
+// flow is the frames from one node to another on one lane.
+type flow struct {
+	from, to int32
+	lane     Lane
 }
 
 // Faults are what befalls the frames of a MemoryNet, each with a probability
@@ -28,7 +34,8 @@ type Faults struct {
 	Drop, Again, Late float64
 	// Delay is what a frame that comes late has at most; it is overtaken.
 	Delay time.Duration
-	Seed  uint64
+	// Seed decides the fate of the nth frame of each link and lane.
+	Seed uint64
 }
 
 // NewMemory makes a network without faults.
@@ -94,7 +101,7 @@ func (n *MemoryNet) Heal() {
 func (n *MemoryNet) Fail(f Faults) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.faults, n.random = f, rand.New(rand.NewPCG(f.Seed, 1))
+	n.faults, n.random = f, map[flow]*rand.Rand{}
 }
 
 // Lose drops the next frame on a lane.
@@ -117,14 +124,24 @@ func (n *MemoryNet) fate(f Frame) (fate Fate) {
 	if n.faults == (Faults{}) {
 		return fate
 	}
-	fate.Drop = n.random.Float64() < n.faults.Drop
-	if n.random.Float64() < n.faults.Again {
+	random := n.randomFor(flow{f.From, f.To, f.Lane})
+	fate.Drop = random.Float64() < n.faults.Drop
+	if random.Float64() < n.faults.Again {
 		fate.Again = 1
 	}
-	if n.faults.Delay > 0 && n.random.Float64() < n.faults.Late {
-		fate.Delay = time.Duration(n.random.Int64N(int64(n.faults.Delay)))
+	if n.faults.Delay > 0 && random.Float64() < n.faults.Late {
+		fate.Delay = time.Duration(random.Int64N(int64(n.faults.Delay)))
 	}
 	return fate
+}
+
+// randomFor returns a flow's own generator; under mu. Flows are read by different goroutines: if
+// they shared one, the scheduler would decide which frames are lost, and a seed would repeat nothing.
+func (n *MemoryNet) randomFor(f flow) *rand.Rand {
+	if n.random[f] == nil {
+		n.random[f] = rand.New(rand.NewPCG(n.faults.Seed, uint64(f.from)<<40|uint64(f.to)<<8|uint64(f.lane)))
+	}
+	return n.random[f]
 }
 
 // memory is a node's place in a MemoryNet.

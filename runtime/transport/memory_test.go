@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -77,8 +78,34 @@ func TestACutOneWayIsSeenOnBothSides(t *testing.T) {
 	})
 }
 
-// Four hellos in a row must be lost before a node counts as gone: with one in a
-// hundred lost that is once in a year.
+// An idle lane carries only hellos or pings. The losses begin at each place in their rhythm.
+func TestASessionOutlastsThreeLostFramesAndALateOne(t *testing.T) {
+	for _, lane := range []transport.Lane{transport.Control, transport.Bulk, transport.Actors} {
+		bubble(t, func(t *testing.T, net *transport.MemoryNet) {
+			fates := make(chan transport.Fate, 4)
+			a, b := pair(t, memoryWorld{net}, func(o *transport.Options) {
+				o.Fault = func(f transport.Frame) transport.Fate {
+					if f.From == 2 && f.Lane == lane && len(fates) > 0 {
+						return <-fates
+					}
+					return transport.Fate{}
+				}
+			})
+			for round := range 10 {
+				for range 3 {
+					fates <- transport.Fate{Drop: true}
+				}
+				fates <- transport.Fate{Delay: 190 * time.Millisecond}
+				if n := a.downs(10*time.Second) + b.downs(0); n > 0 || len(fates) > 0 {
+					t.Fatalf("lane %v, round %d: %d ends, and %d of the four frames were never sent", lane, round, n, len(fates))
+				}
+			}
+		})
+	}
+}
+
+// Four hellos or pings in a row must be lost before a node counts as gone: with
+// one in a hundred lost that is about once in a year.
 func TestALossyNetworkTakesNobodyDown(t *testing.T) {
 	tier.Slow(t)
 	bubble(t, func(t *testing.T, net *transport.MemoryNet) {
@@ -88,6 +115,27 @@ func TestALossyNetworkTakesNobodyDown(t *testing.T) {
 			t.Errorf("%d ends in an hour in which a hundredth is lost and all is late by up to 200 ms", n)
 		}
 	})
+}
+
+func TestASeedRepeatsTheFaultsOfALaneWhateverTheOthersCarry(t *testing.T) {
+	fates := func(seed uint64, between ...transport.Frame) (all []transport.Fate) {
+		net := transport.NewMemory()
+		net.Fail(transport.Faults{Drop: 0.3, Again: 0.3, Late: 0.3, Delay: time.Second, Seed: seed})
+		for range 100 {
+			all = append(all, net.Fate(transport.Frame{From: 1, To: 2, Lane: transport.Bulk}))
+			for _, other := range between {
+				net.Fate(other)
+			}
+		}
+		return all
+	}
+	otherLane, otherWay := transport.Frame{From: 1, To: 2, Lane: transport.Control}, transport.Frame{From: 2, To: 1, Lane: transport.Bulk}
+	if !slices.Equal(fates(1), fates(1, otherLane, otherWay)) {
+		t.Error("the frames of other lanes and links changed the faults")
+	}
+	if slices.Equal(fates(1), fates(2)) {
+		t.Error("two seeds gave the same faults")
+	}
 }
 
 // What the network loses is lost, but what comes to an actor comes once and in

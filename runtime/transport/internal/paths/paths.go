@@ -11,10 +11,13 @@ import (
 const (
 	// Silence is how long a link may carry nothing at all.
 	Silence = time.Second
-	// pingEvery is the time between pings. For so long, a link that is coming up gets one with each heartbeat.
-	pingEvery = time.Second
-	// laneTimeout is how long one lane may carry nothing while others do.
-	laneTimeout = 3*pingEvery + pingEvery/2
+	// pingEvery is the time between pings.
+	pingEvery = 700 * time.Millisecond
+	// comingUpFor is how long a link that is coming up gets a ping with each heartbeat.
+	comingUpFor = time.Second
+	// laneTimeout is how long one lane may carry nothing while others do. It outlasts three lost pings
+	// and a late one: with less, a network that loses 1 % of its frames ends an idle session every week.
+	laneTimeout = 5 * pingEvery
 	// relayAfter gives a node that has just started or returned time to connect directly.
 	relayAfter = time.Second
 	// directAfter is how long a link must work before its relay is left. It exceeds laneTimeout,
@@ -251,7 +254,7 @@ func (t *Table) Beat(now time.Duration) (links []Link, pings []Ping) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for node, p := range t.peers {
-		comingUp := lasted(&p.heardSince, p.heard != 0, now) < pingEvery && p.accepts != All
+		comingUp := lasted(&p.heardSince, p.heard != 0, now) < comingUpFor && p.accepts != All
 		if p.heard == 0 {
 			continue
 		}
