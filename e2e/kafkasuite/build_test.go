@@ -2,6 +2,10 @@ package kafkasuite
 
 import (
 	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -17,7 +21,7 @@ import (
 
 // The folders of a Kafka checkout that the suite is built from.
 var (
-	testFolders = []string{"clients/clients-integration-tests/src/test/java", "tools/src/test/java"}
+	testFolders = []string{"clients/clients-integration-tests/src/test/java", "tools/src/test/java", "streams/integration-tests/src/test/java"}
 	// helperFolders are compiled as far as the tests refer to them.
 	helperFolders = []string{
 		"clients/src/testFixtures/java", "streams/src/testFixtures/java", "server-common/src/testFixtures/java",
@@ -28,7 +32,8 @@ var (
 	runtimeFolder = "test-common/test-common-runtime/src/main"
 )
 
-var clusterAnnotation = regexp.MustCompile(`(?m)^\s*@Cluster(Test|Tests|Template)\b`)
+// usesCluster matches a source file whose tests ask for a cluster, start one, or inherit one.
+var usesCluster = regexp.MustCompile(`(?m)^\s*@Cluster(Test|Tests|Template)\b|new EmbeddedKafkaCluster\(|extends PositionRestartIntegrationTest`)
 
 // suite is Kafka's cluster tests, compiled.
 type suite struct {
@@ -39,15 +44,13 @@ type suite struct {
 // buildSuite compiles the checkout's tests and the harness. With onKafka, the tests keep Kafka's own brokers.
 func buildSuite(t *testing.T, checkout string, onKafka bool) suite {
 	t.Helper()
-	jars, err := filepath.Glob(filepath.Join(peers.Home(t, "kafka-suite"), "lib", "*.jar"))
+	home := peers.Home(t, "kafka-suite")
+	jars, err := filepath.Glob(filepath.Join(home, "lib", "*.jar"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Kafka's tools bring a second SLF4J binding, which would hide the clients' warnings.
-	jars = slices.DeleteFunc(jars, func(jar string) bool { return strings.Contains(jar, "log4j-slf4j") })
-	theirs, ours := t.TempDir(), t.TempDir()
 	files, classes := findClusterTests(t, checkout)
-	compileKafka(t, checkout, pathList(jars...), theirs, files)
+	theirs, ours := compileKafka(t, checkout, pathList(jars...), filepath.Join(home, "classes"), files), t.TempDir()
 
 	classPath := pathList(slices.Concat([]string{theirs, filepath.Join(checkout, runtimeFolder, "resources")}, jars)...)
 	sources, _ := filepath.Glob("java/*.java") // the pattern is valid
@@ -73,7 +76,7 @@ func findClusterTests(t *testing.T, checkout string) (files, classes []string) {
 				return err
 			}
 			text, err := os.ReadFile(filepath.Join(root, name))
-			if clusterAnnotation.Match(text) {
+			if usesCluster.Match(text) {
 				files = append(files, filepath.Join(root, name))
 				classes = append(classes, strings.ReplaceAll(class, "/", "."))
 			}
@@ -88,21 +91,53 @@ func findClusterTests(t *testing.T, checkout string) (files, classes []string) {
 
 // compileKafka uses Eclipse's compiler, which goes on past errors: a checkout may use an API that
 // the released jars lack. A method that does not compile fails when it is called.
-func compileKafka(t *testing.T, checkout, jars, to string, files []string) {
+// It returns the directory of the classes, which stays in cache for later runs with the same input.
+func compileKafka(t *testing.T, checkout, jars, cache string, files []string) string {
 	t.Helper()
 	var sourcePath []string
 	for _, folder := range slices.Concat(testFolders, helperFolders) {
 		sourcePath = append(sourcePath, filepath.Join(checkout, folder))
 	}
-	args := []string{
+	runtime := filepath.Join(checkout, runtimeFolder, "java")
+	args := append([]string{
 		"-XX:TieredStopAtLevel=1", "-cp", jars, "org.eclipse.jdt.internal.compiler.batch.Main",
 		"-17", "-g", "-parameters", "-nowarn", "-proceedOnError", "-proc:none", "-encoding", "UTF-8",
-		"-cp", jars, "-sourcepath", pathList(sourcePath...), "-d", to, filepath.Join(checkout, runtimeFolder, "java"),
+		"-cp", jars, "-sourcepath", pathList(sourcePath...), runtime,
+	}, files...)
+	classes := filepath.Join(cache, fingerprint(t, args, append(sourcePath, runtime)))
+	if _, err := os.Stat(classes); err == nil {
+		return classes
 	}
-	problems, err := exec.Command("java", append(args, files...)...).CombinedOutput()
-	if compiled, _ := os.ReadDir(to); len(compiled) == 0 {
+	partial := fmt.Sprint(classes, ".", os.Getpid())
+	defer func() { _ = os.RemoveAll(partial) }()
+	c := exec.Command("java", append(args, "-d", partial)...)
+	problems, err := c.CombinedOutput()
+	// The compiler exits with 255 after errors in the sources. Any other end, such as a kill, leaves classes out.
+	if compiled, _ := os.ReadDir(partial); len(compiled) == 0 || err != nil && c.ProcessState.ExitCode() != 255 {
 		t.Fatalf("compile Kafka's tests: %v\n%s", err, problems)
 	}
+	if err := os.Rename(partial, classes); !errors.Is(err, fs.ErrExist) { // another run may have been faster
+		harness.Must(t, err)
+	}
+	return classes
+}
+
+// fingerprint changes with the compiler's arguments and with the content of the folders.
+func fingerprint(t *testing.T, args, folders []string) string {
+	t.Helper()
+	sum := sha256.New()
+	sum.Write([]byte(strings.Join(args, "\n")))
+	for _, folder := range folders {
+		harness.Must(t, filepath.WalkDir(folder, func(path string, entry fs.DirEntry, err error) error {
+			if err != nil || entry.IsDir() {
+				return err
+			}
+			text, err := os.ReadFile(path)
+			sum.Write(text)
+			return err
+		}))
+	}
+	return hex.EncodeToString(sum.Sum(nil)[:8])
 }
 
 func pathList(paths ...string) string { return strings.Join(paths, string(filepath.ListSeparator)) }

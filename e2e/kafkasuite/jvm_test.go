@@ -91,7 +91,7 @@ func (j *jvm) start(log string) error {
 	}
 	defer func() { _ = stdout.Close() }()
 	c := exec.Command("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx1g", "-Djava.io.tmpdir="+j.dir,
-		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-Dsluice.binary="+harness.Binary(),
+		"-Dlog4j2.level=warn", "-Dsluice.binary="+harness.Binary(),
 		"-Dsluice.ports.first="+strconv.Itoa(firstPort+j.index*portsPerJVM), "-Dsluice.ports.count="+strconv.Itoa(portsPerJVM),
 		"-cp", j.classPath, runnerClass)
 	c.Dir, c.Stdout, c.Stderr = j.dir, stdout, stderr

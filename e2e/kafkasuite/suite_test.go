@@ -70,8 +70,13 @@ func keepLog(t *testing.T, name string, r result) {
 }
 
 // shortName turns org.apache.kafka.tools.TopicCommandTest#testCreate into TopicCommandTest.testCreate.
+// The names of Streams' tests begin with "streams.", so that -run can select them.
 func shortName(test string) string {
-	return strings.Replace(test[strings.LastIndexByte(test, '.')+1:], "#", ".", 1)
+	name := strings.Replace(test[strings.LastIndexByte(test, '.')+1:], "#", ".", 1)
+	if strings.HasPrefix(test, "org.apache.kafka.streams.") {
+		return "streams." + name
+	}
+	return name
 }
 
 // startPool returns a JVM for each test that may run at once.

@@ -13,6 +13,9 @@ import java.util.stream.Stream;
 import org.apache.kafka.common.test.api.ClusterTemplate;
 import org.apache.kafka.common.test.api.ClusterTest;
 import org.apache.kafka.common.test.api.ClusterTests;
+import org.junit.platform.commons.annotation.Testable;
+import org.junit.platform.commons.support.AnnotationSupport;
+import org.junit.platform.commons.support.HierarchyTraversalMode;
 import org.junit.platform.engine.TestExecutionResult;
 import org.junit.platform.engine.discovery.DiscoverySelectors;
 import org.junit.platform.launcher.TestExecutionListener;
@@ -34,7 +37,7 @@ public final class Runner {
         PrintStream answers = System.out;
         System.setOut(System.err);
         for (String name : classes) {
-            clusterTests(name).forEach(method -> answers.println(name + "#" + method.getName()));
+            list(load(name), answers);
         }
         if (classes.length == 0) {
             BufferedReader tests = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
@@ -52,8 +55,25 @@ public final class Runner {
         Runtime.getRuntime().halt(0);
     }
 
-    private static Stream<Method> clusterTests(String className) throws ClassNotFoundException {
-        return Arrays.stream(Class.forName(className, false, Runner.class.getClassLoader()).getDeclaredMethods())
+    private static Class<?> load(String name) throws ClassNotFoundException {
+        return Class.forName(name, false, Runner.class.getClassLoader());
+    }
+
+    private static void list(Class<?> type, PrintStream out) {
+        clusterTests(type).forEach(method -> out.println(type.getName() + "#" + method.getName()));
+        for (Class<?> variant : type.getDeclaredClasses()) { // the same tests with other broker configs
+            if (type.isAssignableFrom(variant)) {
+                list(variant, out);
+            }
+        }
+    }
+
+    /** A class of Streams starts a cluster for all its tests. Elsewhere, each test asks for one. */
+    private static Stream<Method> clusterTests(Class<?> type) {
+        if (type.getName().startsWith("org.apache.kafka.streams.")) {
+            return AnnotationSupport.findAnnotatedMethods(type, Testable.class, HierarchyTraversalMode.TOP_DOWN).stream();
+        }
+        return Arrays.stream(type.getDeclaredMethods())
             .filter(method -> Stream.of(ClusterTest.class, ClusterTests.class, ClusterTemplate.class).anyMatch(method::isAnnotationPresent));
     }
 
@@ -62,9 +82,10 @@ public final class Runner {
         LauncherDiscoveryRequestBuilder request = LauncherDiscoveryRequestBuilder.request()
             .configurationParameter("junit.jupiter.extensions.autodetection.enabled", "true")
             .configurationParameter("junit.jupiter.execution.timeout.default", "150s");
-        clusterTests(name[0])
+        Class<?> type = load(name[0]);
+        clusterTests(type)
             .filter(method -> method.getName().equals(name[1]))
-            .forEach(method -> request.selectors(DiscoverySelectors.selectMethod(method.getDeclaringClass(), method)));
+            .forEach(method -> request.selectors(DiscoverySelectors.selectMethod(type, method)));
         Result result = new Result();
         LauncherFactory.create().execute(request.build(), result);
         return result.toString();
