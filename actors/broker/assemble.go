@@ -17,7 +17,7 @@ func assemble(env Env, restored persistence.Restored) *Broker {
 	e := &nodeEnv{Env: env}
 	c := &Catalog{env: e}
 	c.topics.Store(&map[string]*running{})
-	l := &Leaders{env: e, catalog: c, run: rand.Uint64(), known: map[place]leading{}, nodes: map[int32]*heard{}, told: map[place]Lead{}}
+	l := &Leaders{env: e, catalog: c, run: rand.Uint64(), known: leaderTable{}, nodes: map[int32]*heard{}, announcer: newAnnouncer()}
 	l.loop = newLoop("leader-updates", l.announce)
 
 	reg := &registrar{env: e, catalog: c, leaders: l, endpoints: env.Endpoints, superseded: supersession{env: e}}

@@ -1,8 +1,6 @@
 package broker
 
 import (
-	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -14,9 +12,9 @@ import (
 
 // Leaders is who leads which partition, as far as it is known on this node. Those
 // who lead say so themselves: a partition of this node through partition.Env, one
-// of another node through the news of its broker. The newest epoch wins, so it
-// does not matter which of two such sayings comes first. It also knows which nodes
-// can be reached. mu guards the fields below it, and is not held while a message is sent.
+// of another node through the news of its broker, which also says when it leads no
+// more. It also knows which nodes can be reached. mu guards the fields below it, and
+// is not held while a message is sent.
 type Leaders struct {
 	loop    *loop
 	env     *nodeEnv
@@ -27,34 +25,19 @@ type Leaders struct {
 	offline func(id partition.ID, node int32) bool // see ReplicaOffline
 
 	mu    sync.RWMutex
-	known map[place]leading
+	known leaderTable
 	nodes map[int32]*heard
 
-	// What this node tells the others.
-	told    map[place]Lead // that it leads, as they know
-	version uint64
+	announcer announcer
 	// changed are the replicas here whose leader or ISR has changed since they were looked at.
 	changed map[place]partition.Ref
-}
-
-// place is a partition by the id of its topic, as a topic that was deleted must
-// not pass its leaders on to a later one of the same name.
-type place struct {
-	topic [16]byte
-	index int32
-}
-
-// leading is a leadership.
-type leading struct {
-	node   int32 // 0: none
-	epoch  int32
-	inSync []int32 // as the leader has said; nil: it has not
 }
 
 // heard is what was heard from another node.
 type heard struct {
 	met          bool // it was up once, since this node runs
 	run, version uint64
+	missed       bool // some of its news up to version, so its full list is awaited
 	up           bool
 	// doubted are the nodes that had said of this one that it is in sync, when it was
 	// gone: they are asked again when it is back.
@@ -68,10 +51,10 @@ func (l *Leaders) announce(in *service.Run) {
 		l.tellAll(node)
 	}
 	l.catalog.replicas(l.touch)
-	l.loop.every(in.Ctx, time.Minute, l.tell)
+	l.loop.every(in.Ctx, announceEvery, l.tell)
 }
 
-// touch has the others told of a replica here, if it leads and there is news. It is for
+// touch has the others told of a replica here, if it leads or has led and there is news. It is for
 // partition.Env.
 func (l *Leaders) touch(r partition.Ref) {
 	if l.env.Exchange == nil {
@@ -86,30 +69,11 @@ func (l *Leaders) touch(r partition.Ref) {
 	l.loop.nudge()
 }
 
-// note takes note of a leadership, unless a newer one is known. Of one epoch
-// nothing can be said after who leads it but that nobody does.
-func (l *Leaders) note(at place, is leading) (news bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	was, known := l.known[at]
-	switch {
-	case known && is.epoch < was.epoch:
-		return false
-	case known && is.epoch == was.epoch && (is.node == 0 || is.node == was.node):
-		if is.node == was.node && is.inSync != nil {
-			news = was.inSync == nil // it has begun to serve
-			was.inSync = is.inSync
-			l.known[at] = was
-		}
-		return news
-	}
-	l.known[at] = is
-	return true
-}
-
 // leads is for partition.Env: a partition of this node has another leader.
 func (l *Leaders) leads(r partition.Ref, leader uint64, epoch int32) {
-	l.note(place{r.TopicID(), r.ID().Index}, leading{node: int32(leader), epoch: epoch})
+	l.mu.Lock()
+	l.known.note(place{r.TopicID(), r.ID().Index}, leading{node: int32(leader), epoch: epoch})
+	l.mu.Unlock()
 	l.led()
 	l.touch(r)
 }
@@ -152,36 +116,28 @@ func (l *Leaders) forget(image *controller.Image) {
 	}
 }
 
-func same(a, b Lead) bool { return a.Epoch == b.Epoch && slices.Equal(a.InSync, b.InSync) }
-
 // tell tells the others what they do not know yet.
 func (l *Leaders) tell() {
-	self := l.env.Settings.Node
+	var leads []Lead
+	var others []place
 	l.mu.Lock()
-	changed := l.changed
-	l.changed = nil
-	var news []Lead
-	for at, r := range changed {
-		if !r.Leading() {
-			delete(l.told, at)
-			continue
+	for at, r := range l.changed {
+		if r.Leading() {
+			lead := Lead{Topic: at.topic, Index: at.index, Epoch: r.LeaderEpoch(), InSync: numbers[int32](r.InSync())}
+			if r.Leading() { // a replica that was deposed meanwhile has the next leader's epoch
+				leads = append(leads, lead)
+				continue
+			}
 		}
-		lead := Lead{Topic: at.topic, Index: at.index, Epoch: r.LeaderEpoch(), InSync: numbers[int32](r.InSync())}
-		// A replica that was deposed meanwhile has the next leader's epoch; it is touched again.
-		if was, known := l.told[at]; (!known || !same(was, lead)) && r.Leading() {
-			l.told[at], news = lead, append(news, lead)
-		}
+		others = append(others, at)
 	}
-	if len(news) == 0 {
-		l.mu.Unlock()
+	l.changed = nil
+	m, send := l.announcer.step(time.Now(), leads, others)
+	l.mu.Unlock()
+	if !send {
 		return
 	}
-	l.version++
-	m := LeaderNews{Node: self, Run: l.run, Version: l.version, Leads: news}
-	l.mu.Unlock()
-	for _, lead := range news {
-		l.note(place{lead.Topic, lead.Index}, leading{self, lead.Epoch, lead.InSync})
-	}
+	m.Node, m.Run = l.env.Settings.Node, l.run
 	for _, node := range l.peers() {
 		l.env.tellPeer(node, m)
 	}
@@ -202,8 +158,9 @@ func (l *Leaders) peers() (nodes []int32) {
 // tellAll tells one node all.
 func (l *Leaders) tellAll(node int32) {
 	l.mu.Lock()
-	m := LeaderNews{Node: l.env.Settings.Node, Run: l.run, Version: l.version, All: true, Leads: slices.Collect(maps.Values(l.told))}
+	m := l.announcer.all()
 	l.mu.Unlock()
+	m.Node, m.Run = l.env.Settings.Node, l.run
 	l.env.tellPeer(node, m)
 }
 
@@ -219,27 +176,12 @@ func (l *Leaders) heardFrom(node int32) *heard {
 // for all.
 func (l *Leaders) hear(m LeaderNews) {
 	l.mu.Lock()
-	h := l.heardFrom(m.Node)
-	missed := !m.All && (h.run != m.Run || m.Version > h.version+1)
-	if m.All || !missed {
-		if h.run != m.Run {
-			h.run, h.version = m.Run, 0
-			// It may have come back with an empty directory, and its epochs begin anew.
-			maps.DeleteFunc(l.known, func(_ place, is leading) bool { return is.node == m.Node })
-		}
-		h.version = max(h.version, m.Version)
-	}
+	moved, ask := l.known.hear(l.heardFrom(m.Node), m)
 	l.mu.Unlock()
-	moved := false
-	for _, lead := range m.Leads {
-		if l.note(place{lead.Topic, lead.Index}, leading{m.Node, lead.Epoch, lead.InSync}) {
-			moved = true
-		}
-	}
 	if moved {
 		l.news.Wake()
 	}
-	if missed {
+	if ask {
 		l.env.tellPeer(m.Node, WantNews{l.env.Settings.Node})
 	}
 }
@@ -251,7 +193,7 @@ func (l *Leaders) peer(node int32, up bool) {
 	h.up, h.met = up, true
 	again := h.doubted
 	if h.doubted = nil; !up {
-		h.doubted = l.doubt(node)
+		h.doubted = l.known.doubt(node, l.env.Settings.Node)
 	}
 	l.mu.Unlock()
 	if up {
@@ -265,20 +207,6 @@ func (l *Leaders) peer(node int32, up bool) {
 		c.Peer(node, up)
 	}
 	l.news.Wake()
-}
-
-// doubt takes back that a node is in sync: it may come back with less than it had.
-// It returns who had said so. The lock is held.
-func (l *Leaders) doubt(node int32) map[int32]bool {
-	said := map[int32]bool{}
-	for at, is := range l.known {
-		if i := slices.Index(is.inSync, node); i >= 0 && is.node != node && is.node != l.env.Settings.Node {
-			is.inSync = slices.Concat(is.inSync[:i], is.inSync[i+1:])
-			l.known[at] = is
-			said[is.node] = true
-		}
-	}
-	return said
 }
 
 // led says that a partition of this node has another leader.
@@ -311,6 +239,23 @@ func (l *Leaders) Leadership(id partition.ID) (node, epoch int32, inSync []int32
 		return -1, is.epoch, nil, false
 	}
 	return is.node, is.epoch, is.inSync, true
+}
+
+// ShownLeadership is Leadership for tools and metrics. Without a leader nobody keeps an ISR, so the replicas
+// that are left stand for it, as in Kafka's answers: those on nodes that can be reached, and on disks that work.
+func (l *Leaders) ShownLeadership(id partition.ID) (node, epoch int32, inSync []int32, ok bool) {
+	if node, epoch, inSync, ok = l.Leadership(id); ok {
+		return node, epoch, inSync, true
+	}
+	if _, p := l.catalog.described(id); p != nil {
+		image := l.catalog.image()
+		for _, n := range p.Replicas {
+			if l.Reachable(image, n) && !l.offline(id, n) {
+				inSync = append(inSync, n)
+			}
+		}
+	}
+	return node, epoch, inSync, false
 }
 
 // ControllerNode is the node that changes the metadata, -1 while there is none.

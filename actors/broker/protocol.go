@@ -152,7 +152,7 @@ type Elect struct {
 type Elected struct{ Failure Failure }
 
 // LeaderNews tells which partitions a node leads: all of them, or what has
-// changed since the news before.
+// changed since the news before. What a list of all lacks, it leads no more.
 // From broker. Not answered.
 type LeaderNews struct {
 	Node    int32

@@ -221,7 +221,7 @@ func (a *Actor) abandon(w *work, why error) {
 // turn does all that waits in the inbox.
 func (a *Actor) turn() {
 	if a.down.Load() && a.down.Swap(false) {
-		a.watch.wake()
+		a.downChanged()
 	}
 	a.taken = a.inbox.take(a.taken)
 	if !a.offline() {

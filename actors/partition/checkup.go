@@ -47,7 +47,7 @@ func (r Ref) Check(c Checkup) (damage string) {
 	// Where nobody could take over, appends wait for the actor.
 	if down := c.Down && len(p.status.Load().Voters) > 1; p.down.Swap(down) != down {
 		p.downChecks = 0
-		p.watch.wake()
+		p.downChanged()
 	}
 	switch {
 	case p.down.Load():
@@ -155,4 +155,12 @@ func unlessOvertaken(err error) error {
 		return nil
 	}
 	return err
+}
+
+// downChanged tells those who go by Ref.Leading, which is false while the actor is down.
+func (p *part) downChanged() {
+	p.watch.wake()
+	if p.isrChanged != nil {
+		p.isrChanged()
+	}
 }

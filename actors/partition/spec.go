@@ -50,7 +50,8 @@ type Env struct {
 	// Leads is told of each change of the leader or its epoch; 0: none is known.
 	// It must not block.
 	Leads func(r Ref, leader uint64, epoch int32)
-	// ISRChanged is told when the ISR of a replica that leads has changed. It must not block.
+	// ISRChanged is told when the ISR of a replica that leads has changed, and when the actor goes
+	// down or is back. It must not block.
 	ISRChanged func(Ref)
 	// Disks tells which other nodes are full; nil: none is known to be.
 	Disks Disks

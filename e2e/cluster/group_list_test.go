@@ -52,15 +52,15 @@ func loseCoordinators(t *testing.T, c *harness.Cluster, topics ...string) (lost 
 	return nil
 }
 
-// awaitElections waits until m leads none of the offline partitions, which it may for a moment
-// yet, and knows the leaders of the others.
+// awaitElections waits until m knows that the offline partitions have no leader, whether or not
+// it has a replica of them, and knows the leaders of the others.
 func awaitElections(t *testing.T, m *harness.Member, topic string, offline []int32) {
 	t.Helper()
 	client := harness.NewClient(t, kgo.SeedBrokers(m.Kafka))
 	request := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}
 	unsettled := func(p kmsg.MetadataResponseTopicPartition) bool {
 		if slices.Contains(offline, p.Partition) {
-			return p.Leader == int32(m.Number)
+			return p.Leader >= 0 || p.ErrorCode != kerr.LeaderNotAvailable.Code || len(p.ISR) != 1 || len(p.OfflineReplicas) != 2
 		}
 		return p.Leader < 0
 	}

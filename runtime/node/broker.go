@@ -358,7 +358,7 @@ func (ks *kafkaService) kafkaStatus(withTopics bool) *admin.KafkaStatus {
 // has a replica here and nobody is known to lead it, unless failed disks are why.
 func partitionStatus(catalog *broker.Catalog, leaders *broker.Leaders, t *controller.Topic, p *controller.Partition) (s admin.PartitionStatus, starting int) {
 	id := partition.ID{Topic: t.Name, Index: p.Index}
-	leader, epoch, inSync, ok := leaders.Leadership(id)
+	leader, epoch, inSync, ok := leaders.ShownLeadership(id)
 	s = admin.PartitionStatus{Index: p.Index, Leader: leader, LeaderEpoch: epoch, Replicas: len(p.Replicas), InSync: len(inSync)}
 	if !ok {
 		s.Leader = -1

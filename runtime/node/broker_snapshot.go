@@ -45,7 +45,7 @@ func brokerSnapshot(s *serving, requests *requeststats.Recorder) *brokermetrics.
 func partitionSnapshot(catalog *broker.Catalog, leaders *broker.Leaders, topic string, p *controller.Partition) brokermetrics.Partition {
 	id := partition.ID{Topic: topic, Index: p.Index}
 	snapshot := brokermetrics.Partition{Index: p.Index, Replicas: p.Replicas, Reassigning: p.Target != nil}
-	snapshot.Leader, _, snapshot.ISR, _ = leaders.Leadership(id)
+	snapshot.Leader, _, snapshot.ISR, _ = leaders.ShownLeadership(id)
 	if ref, err := catalog.Partition(id); err == nil {
 		snapshot.Local, snapshot.MinInSync = true, ref.Config().MinInSync
 		snapshot.SizeBytes, snapshot.LogStart, snapshot.LogEnd = ref.DiskBytes(), int64(ref.LogStart()), int64(ref.LogEnd())

@@ -25,8 +25,9 @@ func TestAPartitionCountsOnceOverAllNodes(t *testing.T) {
 		"a minimum above the factor": {all, all, 2, 5, sums{atMin: 1}},
 		"a follower lags":            {all, []int32{1, 2}, 2, 1, sums{underReplicated: 1, atMin: 1}},
 		"a follower has just failed": {[]int32{2, 3}, all, 2, 3, sums{underReplicated: 1, underMin: 1}},
-		"an election":                {[]int32{2, 3}, nil, -1, 2, sums{underReplicated: 1, atMin: 1, offline: 1}},
-		"no quorum":                  {[]int32{3}, nil, -1, 1, sums{underReplicated: 1, underMin: 1, offline: 1}},
+		"an election":                {[]int32{2, 3}, []int32{2, 3}, -1, 2, sums{underReplicated: 1, atMin: 1, offline: 1}},
+		"no quorum":                  {[]int32{3}, []int32{3}, -1, 1, sums{underReplicated: 1, underMin: 1, offline: 1}},
+		"two failed disks":           {all, []int32{3}, -1, 1, sums{underReplicated: 1, underMin: 1, offline: 1}},
 	} {
 		var got sums
 		topics := []Topic{{Name: "t", Partitions: []Partition{{Leader: c.leader, Replicas: all, ISR: c.isr, Local: true, MinInSync: c.minInSync}}}}

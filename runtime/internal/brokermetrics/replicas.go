@@ -44,7 +44,7 @@ func (s *Snapshot) reportedISR(p *Partition) (size int, reports bool) {
 		return len(s.reachableOf(p.ISR)), p.Leader == s.Node
 	}
 	left := s.reachableOf(p.Replicas)
-	return len(left), len(left) > 0 && left[0] == s.Node
+	return len(p.ISR), len(left) > 0 && left[0] == s.Node
 }
 
 func (s *Snapshot) reachableOf(nodes []int32) []int32 {

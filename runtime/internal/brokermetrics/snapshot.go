@@ -37,7 +37,7 @@ type Partition struct {
 	Index       int32
 	Leader      int32 // -1 if none is known
 	Replicas    []int32
-	ISR         []int32
+	ISR         []int32 // without a leader, the replicas that are left
 	Reassigning bool
 
 	// Local is whether this node runs a replica. Only then are the following fields set.
