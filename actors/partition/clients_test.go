@@ -135,6 +135,9 @@ func (c *client) arrive(n *simNode, b record.Batch, hear func(Appended)) {
 			w.violate("an append of %s was answered twice", c.name)
 		}
 		told = true
+		if shown := record.Offset(n.shared.highWatermark.Load()); a.Err == nil && n.shared.leading.Load() && shown <= a.Base {
+			w.violate("C6: node %d acknowledges offset %d, and shows readers high watermark %d", n.id, a.Base, shown)
+		}
 		w.note(uint64(a.Base))
 		if !w.chance(w.fates.drop) {
 			w.after(ms+w.pick(2*ms), func() { hear(a) })
@@ -282,6 +285,9 @@ func (w *world) confirmer(stop *bool) {
 			n.core.confirms.Confirm(func(hw record.Offset, err error) {
 				if err == nil && hw < want {
 					w.violate("C6: node %d confirms high watermark %d, and %d was acknowledged before", n.id, hw, want)
+				}
+				if shown := record.Offset(n.shared.highWatermark.Load()); err == nil && shown < hw {
+					w.violate("C6: node %d confirms high watermark %d, and shows readers %d", n.id, hw, shown)
 				}
 			})
 		})

@@ -346,13 +346,13 @@ func (c *core) driveFrom(source cleaned) error {
 		}
 	}
 	changed, cut := c.apply(out.Committed)
-	c.confirms.Read(out.Reads)
 	if c.several && !c.view.Leads {
 		c.view.Next = c.tail.end
 	}
 	skipped := c.skipRemovedOffsets()
 	c.view.End, c.view.Alone = max(c.view.Next, c.view.HW), c.member.Alone()
 	c.heads.PublishWithHolds(func() { c.publish(&c.view) })
+	c.confirms.Read(out.Reads) // only now: who is confirmed reads what is published
 	c.answerCommitted()
 	c.heads.Answer()
 	c.mirror.KeepForgotten()
@@ -470,6 +470,11 @@ func (c *core) close() {
 
 // closeAt is close for a log that is committed up to end.
 func (c *core) closeAt(end record.Offset) {
+	if end > c.view.HW { // no leader shows a high watermark below what it has acknowledged
+		resigned := c.view
+		resigned.Leading = false
+		c.publish(&resigned)
+	}
 	for i, p := range c.pending {
 		c.pending[i] = nil
 		switch {

@@ -261,7 +261,13 @@ func TestAPartitionThatStopsAnswersWhoeverWaited(t *testing.T) {
 	n := newNode(t, t.TempDir(), func(o *persistence.Options) { o.Faults = g })
 	r := n.start(orders)
 	release := g.block(persistence.OpCommit)
-	a := produceLater(r, batch("a"))
+	a := make(chan partition.Appended, 1)
+	r.Append(partition.Append{Batch: batch("a"), LeaderEpoch: -1, MarkerCoordinatorEpoch: -1, Done: func(got partition.Appended) {
+		if r.Leading() && r.HighWatermark() <= got.Base {
+			t.Errorf("it acknowledges offset %d, and leads with high watermark %d", got.Base, r.HighWatermark())
+		}
+		a <- got
+	}})
 	<-g.held
 	for r.LogEnd() < 1 { // what is held may be a commit of the start
 		runtime.Gosched()

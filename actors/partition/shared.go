@@ -109,7 +109,8 @@ type leadership struct {
 // publish lets others see where the log begins and ends, and wakes those who
 // watch when something has moved.
 func (s *shared) publish(v *view.View) {
-	moved := false
+	// A restarted replica may know of less than it showed as leader, so it resigns first.
+	moved := !v.Leading && s.leading.Swap(false)
 	s.localStart.Store(int64(v.Start))
 	for _, x := range [...]struct {
 		to  *atomic.Int64
