@@ -45,13 +45,30 @@ func TestAConnectionAndItsActorsEndTogether(t *testing.T) {
 		if got := clients(); len(got) != 0 {
 			t.Fatalf("before any Produce or Fetch: %v", got)
 		}
+		large := produceRequest("orders", id, 0, batchOf(strings.Repeat("x", 2*yieldMin)))
+		queueBehindPoll := func(c *asker) {
+			frame := frameOf(9, 0, large)
+			go func() { _, _ = c.Write(frame) }()
+			synctest.Wait()
+		}
 		for how, end := range map[string]func(c *asker, consumer, producer string) error{
-			"client closes":    func(c *asker, _, _ string) error { return c.Close() },
-			"kill producer":    func(_ *asker, _, producer string) error { return node.Tree.Kill(producer, "test") },
-			"restart consumer": func(_ *asker, consumer, _ string) error { return node.Tree.Restart(consumer) },
+			"client closes": func(c *asker, _, _ string) error { return c.Close() },
+			"client closes behind a waiting request": func(c *asker, _, _ string) error {
+				queueBehindPoll(c)
+				err := c.Close()
+				<-time.After(time.Minute) // as in Kafka, the socket is not read until the poll ends
+				return err
+			},
+			"kill producer": func(c *asker, _, producer string) error {
+				queueBehindPoll(c)
+				return node.Tree.Kill(producer, "test")
+			},
+			"restart consumer": func(c *asker, consumer, _ string) error {
+				queueBehindPoll(c)
+				return node.Tree.Restart(consumer)
+			},
 		} {
 			c := connect()
-			large := produceRequest("orders", id, 0, batchOf(strings.Repeat("x", 2*yieldMin)))
 			if code := on[*kmsg.ProduceResponse](c, 9, large).Topics[0].Partitions[0].ErrorCode; code != 0 {
 				t.Fatal(kerr.ErrorForCode(code))
 			}
@@ -60,7 +77,6 @@ func TestAConnectionAndItsActorsEndTogether(t *testing.T) {
 			fetch.SessionID = on[*kmsg.FetchResponse](c, 12, fetch).SessionID
 			fetch.SessionEpoch, fetch.MaxWaitMillis = 1, 60_000
 			c.write(12, fetch)
-			c.write(9, large) // holds pool memory, and its response waits behind the long poll
 			paths := clients()
 			if len(paths) != 2 || !strings.HasPrefix(paths[0], "broker/consumer/") || !strings.HasPrefix(paths[1], "broker/producer/") {
 				t.Fatalf("%s: actors %v", how, paths)

@@ -57,17 +57,41 @@ func (c *confirmation) told(ref partition.Ref, err error) {
 	}
 }
 
-// answer runs fn, which answers r, when all who were asked have answered: at once
-// where there was nobody to ask.
+// answer runs fn, which answers r, when all who were asked have answered and the answers
+// before r are written. The requests of a connection are confirmed together, in any order.
 func (c *confirmation) answer(r *request, fn func()) {
+	inTurn := func() {
+		if r.awaitTurn() {
+			fn()
+		} else {
+			r.silence()
+		}
+	}
 	c.mu.Lock()
 	if c.waiting > 0 {
-		c.then = func() { r.background(fn) }
+		c.then = func() { r.background(inTurn) }
 		c.mu.Unlock()
 		return
 	}
 	c.mu.Unlock()
-	fn()
+	inTurn()
+}
+
+// end returns the high watermark, or the last stable offset for a reader of committed records.
+// It checks again after the read: a replica that restarts resigns, then shows a lower offset.
+func (c *confirmation) end(ref partition.Ref, current int32, committed bool) (record.Offset, error) {
+	if err := c.check(ref, current); err != nil {
+		return 0, err
+	}
+	end := readableEnd(ref, committed)
+	return end, ref.CheckEpoch(current)
+}
+
+func readableEnd(ref partition.Ref, committed bool) record.Offset {
+	if committed {
+		return ref.LastStable()
+	}
+	return ref.HighWatermark()
 }
 
 // check says whether this node leads ref, with the epoch that the client takes for

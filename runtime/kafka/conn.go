@@ -222,6 +222,9 @@ func (c *conn) readRequest(h header, left int) (*request, error) {
 		return nil, err
 	}
 	s.statsOf(a).CountRequest(version)
+	if !c.awaitOrder(a) {
+		return nil, net.ErrClosed
+	}
 	if err := c.session.admit(a, left+prefixSize); err != nil {
 		return nil, err
 	}
@@ -253,9 +256,6 @@ func (c *conn) readRequest(h header, left int) (*request, error) {
 	}
 	r.came = time.Now()
 	c.mu.Lock()
-	for !c.closed && c.changing(a) {
-		c.room.Wait()
-	}
 	c.queue = append(c.queue, r)
 	c.memory += r.charged
 	c.mu.Unlock()
@@ -279,18 +279,6 @@ func (c *conn) awaitLarge() {
 	case <-c.large:
 	case <-time.After(largeWait):
 	}
-}
-
-// changing says whether something is being changed that a request of the kind a
-// may ask for. Those of one kind wait for each other only where each has a
-// goroutine: the others are taken up in their order. The lock is held.
-func (c *conn) changing(a *api) bool {
-	for _, r := range c.queue {
-		if r.api.changes && (r.api != a || a.waits) {
-			return true
-		}
-	}
-	return false
 }
 
 // stepBelieved is up to where a connection that has sent a large frame is

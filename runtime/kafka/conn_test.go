@@ -208,9 +208,9 @@ func TestWhatIsNoRequestEndsTheConnection(t *testing.T) {
 	}
 }
 
-// held is an API (Heartbeat's key) whose requests are answered by the test.
+// held is a pipelined API (Heartbeat's key) whose requests are answered by the test.
 func held(requests chan *request) api {
-	return api{key: 12, min: 0, max: 4, name: "Heartbeat", maxBytes: sizeSmall, handle: func(r *request) { requests <- r }}
+	return api{key: 12, min: 0, max: 4, name: "Heartbeat", maxBytes: sizeSmall, pipelined: true, handle: func(r *request) { requests <- r }}
 }
 
 func TestAnswersGoOutInTheOrderOfTheRequests(t *testing.T) {

@@ -7,7 +7,8 @@
 //
 // A connection has a goroutine that reads requests and calls their handlers.
 // Produce and Fetch go on to the connection's own actors (client_actors.go).
-// Answers may come from any goroutine and in any order; they go out in the
+// A request begins when the answers before it are written, unless its API is
+// pipelined (order.go). Answers may come from any goroutine; they go out in the
 // order of the requests (writer.go). Nothing is allocated from a number that a
 // client sent before the bytes it speaks of are there and paid for (frame.go,
 // limits.go).

@@ -25,8 +25,8 @@ type fetchHandler struct {
 //
 //   - The answer waits for min bytes over all partitions, at most for max wait,
 //     and is woken by what is appended or committed. Any error in a partition is
-//     answered at once. It is made when those before it have been sent, so a
-//     connection never holds the records of two.
+//     answered at once. The records are read while the answer is written, and the
+//     next request waits for that, so a connection never holds the records of two.
 //   - The first batch goes out whole even if it is larger than every maximum.
 //     What a client may get at once is bounded by this server, too.
 //   - From version 7 on sessions (actors/consumer): who keeps one sends and

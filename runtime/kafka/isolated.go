@@ -43,7 +43,7 @@ func (r *request) redirect(resp kmsg.Response) {
 	case *kmsg.InitProducerIDResponse:
 		failed = resp.ErrorCode != 0
 	default:
-		failed = r.api.changes && r.api.waits // it needs the controller
+		failed = r.api.viaController
 	}
 	if failed && r.isolated() {
 		c := r.conn

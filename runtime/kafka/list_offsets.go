@@ -151,20 +151,15 @@ func offsetAt(ref partition.Ref, c *confirmation, want *kmsg.ListOffsetsRequestT
 	if since, special := offsetSince[want.Timestamp]; want.Timestamp < 0 && (!special || version < since) {
 		return kerr.UnsupportedVersion
 	}
-	if err := c.check(ref, want.CurrentLeaderEpoch); err != nil {
+	end, err := c.end(ref, want.CurrentLeaderEpoch, committed)
+	if err != nil {
 		return err
 	}
 	if _, found := kafkatag.Find(&want.UnknownTags, tierstore.UsageTag); found {
 		usage, _ := json.Marshal(ref.Tier().Usage()) // numbers
 		p.UnknownTags.Set(tierstore.UsageTag, usage)
 	}
-	readable := ref.HighWatermark
-	if committed {
-		readable = ref.LastStable
-	}
-	end := readable()
 	var o record.Offset
-	var err error
 	switch want.Timestamp {
 	case offsetLatest:
 		o, p.LeaderEpoch = end, ref.LeaderEpoch()
@@ -189,7 +184,7 @@ func offsetAt(ref partition.Ref, c *confirmation, want *kmsg.ListOffsetsRequestT
 		} else {
 			o, p.Timestamp, p.LeaderEpoch, err = ref.OffsetAt(want.Timestamp)
 		}
-		if o >= readable() { // by now: more may have come while it was looked for
+		if o >= readableEnd(ref, committed) { // by now: more may have come while it was looked for
 			o, p.Timestamp, p.LeaderEpoch = offsetUnknown, offsetUnknown, -1
 		}
 	}

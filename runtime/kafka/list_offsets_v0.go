@@ -19,10 +19,11 @@ import (
 // common, so the list has the exact offset and the start of the log. As in Kafka, it is empty
 // for a time before the first record.
 func offsetsBefore(ref partition.Ref, c *confirmation, want *kmsg.ListOffsetsRequestTopicPartition) ([]int64, error) {
-	if err := c.check(ref, -1); err != nil {
+	start := ref.LogStart()
+	newest, err := c.end(ref, -1, false)
+	if err != nil {
 		return nil, err
 	}
-	start, newest := ref.LogStart(), ref.HighWatermark()
 	switch {
 	case want.Timestamp == offsetLatest:
 	case want.Timestamp == offsetEarliest, want.Timestamp == offsetEarliestLocal:

@@ -31,13 +31,7 @@ func (c *conn) reserveResponse(r *request) bool {
 	if n <= smallResponse {
 		return true
 	}
-	c.mu.Lock()
-	for !c.closed && c.queue[0] != r {
-		c.room.Wait()
-	}
-	closed := c.closed
-	c.mu.Unlock()
-	return !closed && r.reserved.Wait(int64(n), c.gone)
+	return r.awaitTurn() && r.reserved.Wait(int64(n), c.gone)
 }
 
 // responsesShort reports whether clients with unread responses must read them

@@ -405,17 +405,17 @@ func TestPipelinedRequestsStayInOrderAroundReauthentication(t *testing.T) {
 				frameOf(2, 3, tokenRequest(token)), frameOf(0, 4, kmsg.NewPtrHeartbeatRequest())))
 			first := <-s.requests
 			<-time.After(2 * time.Minute) // as a JoinGroup may
-			if len(s.requests) != len(want)-3 {
-				t.Fatalf("%s: %d requests behind the login were handled", token, len(s.requests))
-			}
-			if token == "alice" {
-				(<-s.requests).answer(kmsg.NewPtrHeartbeatResponse())
-			}
 			first.answer(kmsg.NewPtrHeartbeatResponse())
 			for _, correlation := range want {
+				if correlation == 4 {
+					(<-s.requests).answer(kmsg.NewPtrHeartbeatResponse())
+				}
 				if got, _ := c.answer(); got != correlation {
 					t.Fatalf("%s: the answer to %d, want that to %d", token, got, correlation)
 				}
+			}
+			if synctest.Wait(); len(s.requests) > 0 {
+				t.Fatalf("%s: a request behind a failed login was handled", token)
 			}
 		})
 	}
