@@ -35,7 +35,7 @@ func newActorTree() *cobra.Command {
   sluice actor tree --server /var/lib/sluice -o json`,
 		Args: cobra.NoArgs,
 	}
-	form, client := cli.WithOutput(cmd), nodeflags.WithNode(cmd)
+	form, client := cli.WithOutput(cmd), nodeflags.AboutOneNode(cmd, nodeflags.WithNode(cmd))
 	all := cmd.Flags().Bool("all", false, "list every producer and consumer, not only the 10 busiest of each (JSON always has all)")
 	cmd.RunE = nodeflags.Connected(client, func(c *admin.Client, _ []string) error {
 		tree, err := c.ActorTree(cmd.Context())
@@ -59,7 +59,7 @@ func newActorInspect() *cobra.Command {
   sluice actor inspect agent/a1 -o json`,
 		Args: cobra.ExactArgs(1),
 	}
-	form, client := cli.WithOutput(cmd), nodeflags.WithNode(cmd)
+	form, client := cli.WithOutput(cmd), nodeflags.AboutOneNode(cmd, nodeflags.WithNode(cmd))
 	cmd.RunE = nodeflags.Connected(client, func(c *admin.Client, args []string) error {
 		path, err := inspect.FindActor(cmd.Context(), c, args[0])
 		if err != nil {
@@ -85,7 +85,7 @@ func newDisturb(verb, short string, do func(*admin.Client, context.Context, stri
   sluice actor %s agent/a1/channel/c1 --server /var/lib/sluice`, verb, verb),
 		Args: cobra.ExactArgs(1),
 	}
-	form, client := cli.WithOutput(cmd), nodeflags.WithNode(cmd)
+	form, client := cli.WithOutput(cmd), nodeflags.AboutOneNode(cmd, nodeflags.WithNode(cmd))
 	cmd.RunE = nodeflags.Connected(client, func(c *admin.Client, args []string) error {
 		path, err := inspect.FindActor(cmd.Context(), c, args[0])
 		if err != nil {

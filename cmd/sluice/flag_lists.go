@@ -21,7 +21,7 @@ var listSeparators = map[string]string{
 // value applies, with a warning.
 var replacedLists = []string{
 	"bootstrap", "bootstrap-server", "cluster-previous-routes", "from", "kafka", "kafka-advertise", "nats-url",
-	"rollout", "routes", "schema-registry", "where", "zkConnString", "zookeeper",
+	"rollout", "routes", "schema-registry", "server", "where", "zkConnString", "zookeeper",
 }
 
 // handleRepeatedLists keeps the flags of c and its subcommands from dropping a list silently.

@@ -30,7 +30,7 @@ Between the nodes of a rolling restart, use sluice cluster health --wait.`,
   sluice health --live --server /var/lib/sluice --timeout 3s`,
 		Args: cobra.NoArgs,
 	}
-	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
+	form, client := cli.WithOutput(cmd), nodeflags.AboutOneNode(cmd, nodeflags.WithServer(cmd))
 	timeout := cmd.Flags().Duration("timeout", 5*time.Second, "how long to wait for an answer")
 	onlyLive := cmd.Flags().Bool("live", false, "exit with 0 unless a restart would help")
 	onlyReady := cmd.Flags().Bool("ready", false, "exit with 0 if the node serves and every source and sink works, even if a link or the tier is stalled")

@@ -70,7 +70,7 @@ most unread bytes first. The figures may be a few seconds old.`,
   sluice topology files web --node web-17 -o json`,
 		Args: cobra.MaximumNArgs(1),
 	}
-	form, client := cli.WithOutput(cmd), nodeflags.WithNode(cmd)
+	form, client := cli.WithOutput(cmd), nodeflags.AboutOneNode(cmd, nodeflags.WithNode(cmd))
 	limit := cmd.Flags().Int("limit", 100, fmt.Sprintf("files to list for each source, at most %d", api.MaxFiles))
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *limit < 0 || *limit > api.MaxFiles {

@@ -71,6 +71,7 @@ func (s stallWriter) Write(b []byte) (int, error) {
 // Backup returns the stream of a backup, which the caller closes. The client must have been
 // made with the path of the node's socket or data directory.
 func (c *Client) Backup(ctx context.Context) (io.ReadCloser, error) {
+	c, _ = c.First() // a backup is of one node
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, c.base+backupPath, nil)
 	if err != nil {
 		return nil, err

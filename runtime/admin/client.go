@@ -35,6 +35,10 @@ type Client struct {
 	http   *http.Client
 	// socket: server is a path. hasScheme: it is a URL.
 	socket, hasScheme bool
+	// list is set for a client of several servers, whose own clients send its requests.
+	list   *serverList
+	pinned *member // see Pinned
+	node   string  // see On
 }
 
 // NewClient asks the node at server: HOST:PORT, an http URL, the path of a node's socket
@@ -55,7 +59,7 @@ func NewClient(server string) (*Client, error) {
 		c.hasScheme = true
 		return c, nil
 	}
-	path := strings.TrimPrefix(strings.TrimPrefix(server, "unix:"), "//")
+	path := pathOf(server)
 	if path == "" || strings.Contains(path, "://") {
 		return nil, fmt.Errorf("--server %s: want http://HOST:PORT, or the path of a node's socket or data directory", c.server)
 	}
@@ -76,6 +80,10 @@ func NewClient(server string) (*Client, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", short)
 	}}
 	return c, nil
+}
+
+func pathOf(server string) string {
+	return strings.TrimPrefix(strings.TrimPrefix(server, "unix:"), "//")
 }
 
 // isHostPort reports whether server is a TCP address. An existing file of that name wins.
@@ -183,6 +191,9 @@ func (c *Client) withTimeout(limit time.Duration) *Client {
 }
 
 func ask[T any](ctx context.Context, c *Client, method, path string, body any) (T, error) {
+	if c.list != nil {
+		return failOver(ctx, c, isRead(method, path), func(ctx context.Context, one *Client) (T, error) { return ask[T](ctx, one, method, path, body) })
+	}
 	var out T
 	text, err := json.Marshal(body)
 	if err != nil {
@@ -201,18 +212,22 @@ func ask[T any](ctx context.Context, c *Client, method, path string, body any) (
 	defer res.Body.Close()
 	answer, err := io.ReadAll(res.Body)
 	if err != nil {
-		return out, fmt.Errorf("%s: %w", c.server, err)
+		return out, &outage{fmt.Errorf("%s: %w", c.server, err), err.Error()}
 	}
 	// Readiness is an answer with either code.
 	if res.StatusCode == http.StatusOK || path == "/readyz?verbose" && res.StatusCode == http.StatusServiceUnavailable {
 		if err := json.Unmarshal(answer, &out); err != nil {
-			return out, fmt.Errorf("%s is not a sluice node (invalid response): %w", c.server, err)
+			return out, &outage{fmt.Errorf("%s is not a sluice node (invalid response): %w", c.server, err), "it is not a sluice node"}
 		}
 		return out, nil
 	}
 	var p Problem
 	if err := json.Unmarshal(answer, &p); err != nil || p.Error == "" && p.Faults == nil {
-		return out, fmt.Errorf("%s answered %s: it is not a sluice node; check --server", c.server, res.Status)
+		foreign := fmt.Errorf("%s answered %s: it is not a sluice node; check --server", c.server, res.Status)
+		if res.StatusCode == http.StatusUnauthorized || res.StatusCode == http.StatusForbidden { // a proxy has refused the login
+			return out, foreign
+		}
+		return out, &outage{foreign, "something other than a node answered " + res.Status}
 	}
 	return out, p.err()
 }
@@ -225,7 +240,8 @@ func (c *Client) noAnswer(ctx context.Context, err error) error {
 	if explained := c.explainTLS(err); explained != nil {
 		return explained
 	}
-	return fmt.Errorf("%w at %s (%w); is `sluice serve` running there? Choose another node with --server; for `sluice agent`, give it the path that the agent prints after \"store:\"", ErrUnreachable, c.server, servertext.WithoutURL(err))
+	err = servertext.WithoutURL(err)
+	return &outage{fmt.Errorf("%w at %s (%w); is `sluice serve` running there? Choose another node with --server; for `sluice agent`, give it the path that the agent prints after \"store:\"", ErrUnreachable, c.server, err), err.Error()}
 }
 
 // err is the error that the node answered with, as far as it has a name.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 
 	"github.com/sluicehq/sluice/internal/security/trust"
 	"github.com/sluicehq/sluice/internal/text/servertext"
@@ -23,10 +24,21 @@ type Credentials struct {
 }
 
 // NeedsCredentials is false for a client of a node's socket, whose file mode is its check.
-func (c *Client) NeedsCredentials() bool { return !c.socket }
+func (c *Client) NeedsCredentials() bool {
+	if c.list != nil {
+		return slices.ContainsFunc(c.list.members, (*member).NeedsCredentials)
+	}
+	return !c.socket
+}
 
 // LogIn has c use the credentials. Call it before the first request.
 func (c *Client) LogIn(with Credentials) {
+	if c.list != nil {
+		for _, m := range c.list.members { // each decides by its own address whether they may be sent
+			m.LogIn(with)
+		}
+		return
+	}
 	if c.socket {
 		return
 	}
@@ -106,5 +118,9 @@ func (c *Client) explainTLS(err error) error {
 	default:
 		return nil
 	}
-	return &remoteError{fmt.Sprintf("cannot connect to %s (%v); %s", c.server, servertext.WithoutURL(err), advice), ErrUnreachable}
+	explained := &remoteError{fmt.Sprintf("cannot connect to %s (%v); %s", c.server, servertext.WithoutURL(err), advice), ErrUnreachable}
+	if alert != nil { // a refused login is an answer
+		return explained
+	}
+	return &outage{explained, fmt.Sprintf("%v; %s", servertext.WithoutURL(err), advice)}
 }

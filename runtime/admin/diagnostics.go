@@ -38,6 +38,9 @@ const rawMax = 256 << 20
 
 // Raw returns the body of a GET route as it is. Only ctx limits the time that it takes.
 func (c *Client) Raw(ctx context.Context, path string) ([]byte, error) {
+	if c.list != nil {
+		return failOver(ctx, c, true, func(ctx context.Context, one *Client) ([]byte, error) { return one.Raw(ctx, path) })
+	}
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, c.base+path, nil)
 	if err != nil {
 		return nil, err
@@ -49,7 +52,7 @@ func (c *Client) Raw(ctx context.Context, path string) ([]byte, error) {
 	defer func() { _ = res.Body.Close() }()
 	body, err := io.ReadAll(http.MaxBytesReader(nil, res.Body, rawMax))
 	if err != nil {
-		return nil, fmt.Errorf("read the answer of %s: %w", c.server, err)
+		return nil, &outage{fmt.Errorf("read the answer of %s: %w", c.server, err), err.Error()}
 	}
 	if res.StatusCode == http.StatusOK {
 		return body, nil

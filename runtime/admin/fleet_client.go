@@ -15,7 +15,7 @@ func (c *Client) On(node string) *Client {
 	}
 	directed, client := *c, *c.http
 	client.Transport = directing{node, cmp.Or(client.Transport, http.DefaultTransport)}
-	directed.http = &client
+	directed.http, directed.node = &client, cmp.Or(c.node, node)
 	return &directed
 }
 

@@ -122,8 +122,11 @@ func (c *Client) Link(ctx context.Context, name string) (linkapi.LinkStatus, err
 
 // LinkOperation runs an operation such as "create" to its end, and calls progress every few seconds.
 func (c *Client) LinkOperation(ctx context.Context, verb string, q linkapi.LinkRequest, progress func(string)) (linkapi.LinkResult, error) {
-	for {
-		result, err := post[linkapi.LinkResult](ctx, c, linkPath+"/"+verb, q)
+	for asked := c; ; asked = c.Pinned() { // the job may be in that node's memory
+		result, err := post[linkapi.LinkResult](ctx, asked, linkPath+"/"+verb, q)
+		if asked != c && errors.Is(err, ErrUnreachable) { // or in the coordinator's, which any node reaches
+			result, err = post[linkapi.LinkResult](ctx, c, linkPath+"/"+verb, q)
+		}
 		if err != nil || result.Job == "" {
 			return result, err
 		}

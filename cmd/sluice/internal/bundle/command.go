@@ -37,7 +37,7 @@ A part that fails is listed, here and in the zip's manifest.json, and the rest i
 		Args:    cobra.MaximumNArgs(1),
 	}
 	debug.AddCommand(cmd)
-	form, client := cli.WithOutput(cmd), nodeflags.WithNode(cmd)
+	form, client := cli.WithOutput(cmd), nodeflags.AboutOneNode(cmd, nodeflags.WithNode(cmd))
 	o := Options{Client: version, Progress: func(done, total int, part string) { cmd.PrintErrf("[%2d/%d] %s\n", done+1, total, part) }}
 	cmd.Flags().DurationVar(&o.CPUProfile, "cpu-profile", 5*time.Second, "length of the CPU profile, in whole seconds up to 5m; 0 leaves it out")
 	cmd.Flags().DurationVar(&o.Timeout, "timeout", 15*time.Second, "how long to wait for each part")

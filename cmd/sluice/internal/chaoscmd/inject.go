@@ -16,6 +16,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/inspect"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/runtime/admin"
@@ -35,6 +36,9 @@ func withInjection(cmd *cobra.Command, detach *bool) func(chaos.Fault) error {
 		n, err := connect()
 		if err != nil {
 			return err
+		}
+		if len(f.Nodes) == 0 && (f.Kind.StopsNode() || f.Kind == chaos.SlowDisk || f.Kind == chaos.StallDisk) { // it hits the node that is asked
+			n.client = nodeflags.OnlyFirst(cmd, n.client)
 		}
 		ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGTERM, syscall.SIGHUP)
 		defer stop()

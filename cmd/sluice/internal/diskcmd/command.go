@@ -87,7 +87,7 @@ func removalAdvice(disk admin.Disk) string {
 
 // withDisk gives cmd the flags that name a node, and returns a RunE for the disk in its argument.
 func withDisk(cmd *cobra.Command, run func(*admin.Client, admin.Disk) error) func(*cobra.Command, []string) error {
-	connect := nodeflags.WithNode(cmd)
+	connect := nodeflags.AboutOneNode(cmd, nodeflags.WithNode(cmd))
 	cmd.Flag("node").Usage = "the node that has the disk (default: the one at --server)"
 	return nodeflags.Connected(connect, func(c *admin.Client, args []string) error {
 		dir, err := filepath.Abs(args[0])

@@ -30,18 +30,19 @@ type Stops struct {
 	cmd      *cobra.Command
 	client   *admin.Client
 	topology string
+	own      string // the name of the client's own node
 	// before are the warnings of each node before the change. "" is the client's own node.
 	before map[string][]admin.Reason
 }
 
 // WatchStops comes before the change.
 func WatchStops(cmd *cobra.Command, c *admin.Client, topology string) Stops {
-	s := Stops{cmd, c, topology, map[string][]admin.Reason{}}
+	s := Stops{cmd: cmd, client: c, topology: topology, before: map[string][]admin.Reason{}}
 	own, err := c.Status(cmd.Context())
 	if err != nil {
 		return s // the change itself reports that
 	}
-	s.before[""] = own.Warnings
+	s.own, s.before[""] = own.Node, own.Warnings
 	for _, hosts := range s.deployedOn(own).Nodes {
 		for _, h := range hosts {
 			if _, asked := s.before[h.Name]; !asked && h.Name != own.Node && h.State != "fenced" && h.State != "gone" {
@@ -55,6 +56,7 @@ func WatchStops(cmd *cobra.Command, c *admin.Client, topology string) Stops {
 
 // Await waits until those nodes have applied the change. It warns of dead letters and row files, and fails if events were lost.
 func (s Stops) Await() (lost error) {
+	s = s.afterFailover()
 	deadline, version := time.Now().Add(stopsWaitMax), 0
 	for _, node := range slices.Sorted(maps.Keys(s.before)) { // the client's own first, which has applied it
 		status, err := s.awaitVersion(node, version, deadline)
@@ -80,6 +82,26 @@ func (s Stops) Await() (lost error) {
 		}
 	}
 	return lost
+}
+
+// afterFailover makes the node that the client asks by now its own, and the earlier one another node.
+func (s Stops) afterFailover() Stops {
+	if s.client.Pinned() == s.client { // one server
+		return s
+	}
+	now, err := s.status("")
+	s.client = s.client.Pinned()
+	if err != nil || s.own == "" || now.Node == s.own {
+		return s
+	}
+	before, known := s.before[now.Node]
+	if !known { // it did not run the topology
+		before = now.Warnings
+	}
+	delete(s.before, now.Node)
+	s.before[s.own] = s.before[""]
+	s.before[""] = before
+	return s
 }
 
 // awaitVersion returns the status of a node once it has version, or no longer the topology if that is 0.

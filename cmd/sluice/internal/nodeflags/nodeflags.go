@@ -12,14 +12,18 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
+const anyOfList = "of a list A,B,C the first that can serve"
+
 // WithServer gives cmd the flags --server and --command-config, and returns a way to the node.
+// Of a list any node may answer; see AboutOneNode.
 func WithServer(cmd *cobra.Command) func() (*admin.Client, error) {
 	cli.WithCommandConfig(cmd)
 	flag := cmd.Flags().String("server", admin.DefaultServer,
-		"node to connect to: HOST:PORT, an http or https URL, or the path of its socket or data directory (SLUICE_SERVER)")
+		"node to connect to: HOST:PORT, an http or https URL, or the path of its socket or data directory; "+anyOfList+" (SLUICE_SERVER)")
 	return func() (*admin.Client, error) {
 		server := *flag
 		config, _ := cli.CommandConfig(cmd)
@@ -30,7 +34,7 @@ func WithServer(cmd *cobra.Command) func() (*admin.Client, error) {
 			// Not the flag's default, which help would show: a URL may hold a password.
 			server = cmp.Or(os.Getenv("SLUICE_SERVER"), server)
 		}
-		c, err := admin.NewClient(server)
+		c, err := admin.NewListClient(server, func(line string) { cli.Say(cmd.ErrOrStderr(), "warning: %s", topologies.Redact(line)) })
 		if err != nil {
 			return nil, &cli.UsageError{Err: err}
 		}
@@ -55,6 +59,34 @@ func WithNode(cmd *cobra.Command) func() (*admin.Client, error) {
 		}
 		return c.On(*node), nil
 	}
+}
+
+// AboutOneNode wraps the result of WithServer or WithNode for a command that no other node may
+// answer: unless --node names the node, it is the first of a list.
+func AboutOneNode(cmd *cobra.Command, connect func() (*admin.Client, error)) func() (*admin.Client, error) {
+	node := cmd.Flags().Lookup("node")
+	usage := "of a list A,B,C only the first"
+	if node != nil {
+		usage += ", unless --node is given"
+	}
+	server := cmd.Flags().Lookup("server")
+	server.Usage = strings.Replace(server.Usage, anyOfList, usage, 1)
+	return func() (*admin.Client, error) {
+		c, err := connect()
+		if err != nil || node != nil && node.Value.String() != "" {
+			return c, err
+		}
+		return OnlyFirst(cmd, c), nil
+	}
+}
+
+// OnlyFirst returns a client of the first server of c's list, and says so.
+func OnlyFirst(cmd *cobra.Command, c *admin.Client) *admin.Client {
+	first, server := c.First()
+	if server != "" {
+		cli.Say(cmd.ErrOrStderr(), "note: %s is about one node, so it asks only the first server, %s", cmd.CommandPath(), server)
+	}
+	return first
 }
 
 // readCredentials takes the TLS and SASL settings from a file of Kafka client properties.
