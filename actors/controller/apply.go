@@ -162,7 +162,7 @@ func (e *edit) topic(c *topicMade) {
 		return
 	}
 	t := &Topic{
-		Name: c.Name, ID: c.ID, Partitions: partitionsOf(nil, c.Replicas, e.at), Configs: c.Configs,
+		Name: c.Name, ID: c.ID, Partitions: partitionsOf(nil, c.Replicas, c.ThirdVoters, e.at), Configs: c.Configs,
 		Internal: internal[c.Name], Ordered: c.Ordered, Generations: c.Generations,
 	}
 	for n := range t.Partitions {
@@ -184,7 +184,7 @@ func (e *edit) topic(c *topicMade) {
 
 // partitionsOf adds partitions with these replicas to list. The first replica
 // leads; lists that are alike share one slice.
-func partitionsOf(list []Partition, replicas [][]int32, at record.Offset) []Partition {
+func partitionsOf(list []Partition, replicas [][]int32, thirdVoters []int32, at record.Offset) []Partition {
 	list = slices.Grow(slices.Clip(list), len(replicas))
 	for _, r := range replicas {
 		if n := len(list); n > 0 && slices.Equal(list[n-1].Replicas, r) {
@@ -195,6 +195,9 @@ func partitionsOf(list []Partition, replicas [][]int32, at record.Offset) []Part
 			leader = r[0]
 		}
 		list = append(list, Partition{Index: int32(len(list)), Leader: leader, Replicas: r, ISR: r, Founders: r, Created: at})
+	}
+	for _, index := range thirdVoters {
+		list[index].HasThirdVoter = true
 	}
 	return list
 }
@@ -229,7 +232,7 @@ func (e *edit) partitions(c *partitionsAdded) {
 	if !ok || int(c.From) != len(t.Partitions) {
 		return
 	}
-	t.Partitions = partitionsOf(t.Partitions, c.Replicas, e.at)
+	t.Partitions = partitionsOf(t.Partitions, c.Replicas, c.ThirdVoters, e.at)
 	e.tally(t.Partitions[c.From:], 1)
 	if !t.KeepsOrder() {
 		t.Generations = nil // what was known of its keys is not so any more
@@ -263,13 +266,14 @@ func (e *edit) replicas(c *replicasMoved) {
 	e.changePartition(c.ID, c.Index, func(p *Partition) {
 		p.Replicas, p.ISR, p.Leader = c.Replicas, c.Replicas, c.Replicas[0]
 		p.Target, p.TargetAt, p.Detour, p.FirstMove = nil, 0, nil, false
+		p.HasThirdVoter, p.TargetHasThirdVoter = c.ThirdVoter, false
 	})
 }
 
 func (e *edit) target(c *targetSet) {
 	e.changePartition(c.ID, c.Index, func(p *Partition) {
 		p.Detour = union(p.Detour, p.Target)
-		p.Target, p.TargetAt = c.Replicas, cmp.Or(c.At, e.at)
+		p.Target, p.TargetAt, p.TargetHasThirdVoter = c.Replicas, cmp.Or(c.At, e.at), c.ThirdVoter
 		p.Moved, p.FirstMove = true, p.FirstMove || !p.Moved
 	})
 }

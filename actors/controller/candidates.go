@@ -85,15 +85,20 @@ func (c candidates) place(image *Image, id TopicID, from, count, factor int) (re
 			replicas = s.place(id, from, count, min(factor, len(s.nodes)))
 			continue
 		}
-		for n, has := range replicas {
-			if len(has) < factor {
-				s.count(s.share(id), has, -1)
-				replicas[n] = s.filled(&Topic{ID: id}, &Partition{Index: int32(from + n)}, slices.Clone(has), factor)
-				s.count(s.share(id), replicas[n], 1)
-			}
-		}
+		s.fillAll(id, from, replicas, factor)
 	}
 	return replicas
+}
+
+// fillAll gives the new partitions from index from on, whose replicas are counted, up to factor.
+func (s *spread) fillAll(id TopicID, from int, replicas [][]int32, factor int) {
+	for n, has := range replicas {
+		if len(has) < factor {
+			s.count(s.share(id), has, -1)
+			replicas[n] = s.filled(&Topic{ID: id}, &Partition{Index: int32(from + n)}, slices.Clone(has), factor)
+			s.count(s.share(id), replicas[n], 1)
+		}
+	}
 }
 
 // only restricts the spread to nodes; it treats the others as down.

@@ -76,7 +76,7 @@ func TestNewPartitionsAvoidAMissingNode(t *testing.T) {
 				leads := map[int32]int{}
 				for _, p := range topic.Partitions {
 					leads[p.Replicas[0]]++
-					if len(p.Replicas) != factor || slices.Contains(p.Replicas[:min(factor, 2)], 3) {
+					if len(p.Listed()) != factor || slices.Contains(p.Replicas[:min(factor, 2)], 3) {
 						t.Errorf("partition %d is on %v, want %d replicas and node 3 only as the third", p.Index, p.Replicas, factor)
 					}
 				}

@@ -50,6 +50,8 @@ type topicMade struct {
 	Name     string    `json:"name"`
 	ID       TopicID   `json:"id"`
 	Replicas [][]int32 `json:"replicas"`
+	// ThirdVoters are the partitions whose last replica is one. Here and below it needs featureThirdVoters.
+	ThirdVoters []int32 `json:"thirdVoters,omitempty"`
 	// Epochs, Founders, Moved and Created stand in snapshots, where they are not what
 	// they would be of a new topic.
 	Epochs      []int32           `json:"epochs,omitempty"`
@@ -68,24 +70,27 @@ type topicGone struct {
 
 // partitionsAdded are the replicas of the partitions from From on.
 type partitionsAdded struct {
-	ID       TopicID   `json:"id"`
-	From     int32     `json:"from"`
-	Replicas [][]int32 `json:"replicas"`
+	ID          TopicID   `json:"id"`
+	From        int32     `json:"from"`
+	Replicas    [][]int32 `json:"replicas"`
+	ThirdVoters []int32   `json:"thirdVoters,omitempty"`
 }
 
 // replicasMoved is a partition that has other replicas now, or the same in
 // another order. It is not on its way any more.
 type replicasMoved struct {
-	ID       TopicID `json:"id"`
-	Index    int32   `json:"index"`
-	Replicas []int32 `json:"replicas"`
+	ID         TopicID `json:"id"`
+	Index      int32   `json:"index"`
+	Replicas   []int32 `json:"replicas"`
+	ThirdVoter bool    `json:"thirdVoter,omitempty"`
 }
 
 // targetSet sends a partition on its way to other replicas.
 type targetSet struct {
-	ID       TopicID `json:"id"`
-	Index    int32   `json:"index"`
-	Replicas []int32 `json:"replicas"`
+	ID         TopicID `json:"id"`
+	Index      int32   `json:"index"`
+	Replicas   []int32 `json:"replicas"`
+	ThirdVoter bool    `json:"thirdVoter,omitempty"`
 	// At is where it was decided, in snapshots.
 	At record.Offset `json:"at,omitempty"`
 }

@@ -155,12 +155,18 @@ func (m *machine) checkRemoval(b Broker, abandon bool) error {
 	for _, t := range m.now().sorted {
 		for n := range t.Partitions {
 			p := &t.Partitions[n]
-			if wanted := WantedReplicas(p); slices.Contains(wanted, node) && len(wanted) > len(stay) {
-				if err := m.now().checkDrains(len(wanted), node); err != nil {
+			if !slices.Contains(WantedReplicas(p), node) || len(WantedReplicas(p)) <= len(stay) {
+				continue
+			}
+			if needed := m.now().replicasNeeded(p, node); needed > len(stay) {
+				if err := m.now().checkDrains(needed, node); err != nil {
 					return err
 				}
+				if len(p.WantedListed()) <= len(stay) {
+					return refuse(kerr.InvalidReplicationFactor, "the third voters of topic %s need a third live node: start the nodes that are down, or remove those first", t.Name)
+				}
 				return refuse(kerr.InvalidReplicationFactor,
-					"topic %s has %d replicas, and only %d nodes would remain: start another node, or first run sluice scale topic %s --replicas %d", t.Name, len(wanted), len(stay), t.Name, len(stay))
+					"topic %s has %d replicas, and only %d nodes would remain: start another node, or first run sluice scale topic %s --replicas %d", t.Name, len(p.WantedListed()), len(stay), t.Name, len(stay))
 			}
 		}
 	}
@@ -228,7 +234,7 @@ func (m *machine) settle(s Settled) (*Topic, error) {
 	if p.TargetAt != s.At || !slices.Equal(p.Target, s.Replicas) {
 		return nil, refuse(kerr.NoReassignmentInProgress, "the reassignment of partition %s-%d was superseded", t.Name, s.Index)
 	}
-	m.stage(change{Replicas: &replicasMoved{t.ID, s.Index, s.Replicas}})
+	m.stage(change{Replicas: &replicasMoved{t.ID, s.Index, s.Replicas, p.TargetHasThirdVoter}})
 	return m.now().topics[t.Name], nil
 }
 
@@ -258,12 +264,15 @@ func (m *machine) scale(c ReplicaCount, in Input) (*Topic, error) {
 	s := newSpread(m.now()).only(in.withSpace(in.responsive(live, int(c.Factor)), int(c.Factor))).within(in.usage)
 	plan := make([][]int32, len(t.Partitions))
 	for n := range plan {
-		if plan[n] = s.resize(t, &t.Partitions[n], int(c.Factor)); s.noRoom != nil {
+		if p := &t.Partitions[n]; len(p.WantedListed()) == int(c.Factor) {
+			plan[n] = p.WantedListed()
+		} else if plan[n] = s.resize(t, p, int(c.Factor)); s.noRoom != nil {
 			return nil, s.noRoom
 		}
 	}
-	for n, next := range plan {
-		if !slices.Equal(next, WantedReplicas(&t.Partitions[n])) {
+	for n, nodes := range plan {
+		p := &t.Partitions[n]
+		if next := s.withThirdVoter(t, p, nodes); !next.equal(p.wanted()) {
 			m.send(t, int32(n), next)
 		}
 	}
@@ -272,15 +281,14 @@ func (m *machine) scale(c ReplicaCount, in Input) (*Topic, error) {
 
 // send has a partition go to other replicas: at once where they are the same in
 // another order.
-func (m *machine) send(t *Topic, index int32, replicas []int32) {
+func (m *machine) send(t *Topic, index int32, to layout) {
 	p := &m.now().topics[t.Name].Partitions[index]
 	switch {
-	case sameSet(p.Replicas, replicas) && p.Target == nil:
-		if !slices.Equal(p.Replicas, replicas) {
-			m.stage(change{Replicas: &replicasMoved{t.ID, index, replicas}})
-		}
-	case !slices.Equal(p.Target, replicas):
-		m.stage(change{Target: &targetSet{ID: t.ID, Index: index, Replicas: replicas}})
+	case to.equal(p.wanted()):
+	case sameSet(p.Replicas, to.nodes) && p.Target == nil:
+		m.stage(change{Replicas: &replicasMoved{t.ID, index, to.nodes, to.thirdVoter}})
+	default:
+		m.stage(change{Target: &targetSet{ID: t.ID, Index: index, Replicas: to.nodes, ThirdVoter: to.thirdVoter}})
 	}
 }
 
@@ -314,7 +322,7 @@ func (m *machine) balance(q Balance, in Input) []Result {
 		moved.Partitions[0].Target = move.replicas
 		results = append(results, Result{Topic: &moved})
 		if !q.ValidateOnly {
-			m.send(move.topic, move.index, move.replicas)
+			m.send(move.topic, move.index, moved.Partitions[0].current().on(move.replicas))
 		}
 	}
 	return results

@@ -42,7 +42,7 @@ const (
 // understood are the features of this version.
 var understood = []Feature{
 	FeatureFleet, FeatureLinks, FeatureTiering, FeatureSchemas, FeatureRecovery, FeatureRefill, FeatureDelegationTokens, FeatureOffsetsV3, featureStreams,
-	FeatureCutover, featureCordon, FeatureTierMerge, FeatureBalance,
+	FeatureCutover, featureCordon, FeatureTierMerge, FeatureBalance, featureThirdVoters,
 }
 
 // featureKind is the kind of the objects that record enabled features.

@@ -92,12 +92,12 @@ type Topic struct {
 	Generations []Generation
 }
 
-// ReplicationFactor is how many replicas a partition of the topic has.
+// ReplicationFactor is how many replicas a partition of the topic has, without a third voter.
 func (t *Topic) ReplicationFactor() int16 {
 	if len(t.Partitions) == 0 {
 		return 0
 	}
-	return int16(len(t.Partitions[0].Replicas))
+	return int16(len(t.Partitions[0].Listed()))
 }
 
 // Partition is where one partition shall be. Who leads it now, since when, and
@@ -119,6 +119,9 @@ type Partition struct {
 	// an earlier one to the same replicas.
 	Target   []int32
 	TargetAt record.Offset
+	// HasThirdVoter says that Replicas are three, of which the last is a third voter; TargetHasThirdVoter
+	// says so of Target.
+	HasThirdVoter, TargetHasThirdVoter bool `json:",omitempty"`
 	// Detour are the nodes of ways that were given up for this one. The partition may
 	// have got there, and may even be there alone: they keep it until this way ends.
 	Detour []int32
@@ -225,23 +228,10 @@ func (i *Image) Shared(name string, otherwise int64) int64 {
 	return otherwise
 }
 
-// UsualFactor is how many replicas a topic has where no setting says it: the same
-// whichever node leads.
-func (i *Image) UsualFactor() int16 {
-	nodes := len(i.Founders)
-	if slices.ContainsFunc(i.Brokers, func(b Broker) bool { return !i.Stores(b) }) { // the founders' number says nothing of the brokers'
-		nodes = len(slices.DeleteFunc(slices.Clone(i.Brokers), func(b Broker) bool { return !i.Stores(b) || b.Remove || b.State == Gone }))
-	}
-	return int16(max(1, min(nodes, replicasUsual)))
-}
-
 // dedicatedControllers reports whether the cluster has nodes that are only controllers.
 func (i *Image) dedicatedControllers() bool {
 	return slices.ContainsFunc(i.Brokers, func(b Broker) bool { return b.ControllerOnly })
 }
-
-// replicasUsual is how many replicas outlive the loss of any one, and go on.
-const replicasUsual = 3
 
 // Configured are the resources of a kind that have configs of their own, by name.
 func (i *Image) Configured(kind ResourceKind) []string {

@@ -27,7 +27,7 @@ func (i *Image) with(name string, partitions, factor int) *Image {
 func (i *Image) applied(moves []move) *Image {
 	e := newEdit(i)
 	for _, m := range moves {
-		e.apply(change{Replicas: &replicasMoved{m.topic.ID, m.index, m.replicas}})
+		e.apply(change{Replicas: &replicasMoved{m.topic.ID, m.index, m.replicas, false}})
 	}
 	return e.image
 }
@@ -163,7 +163,7 @@ func TestANodeThatGoesMovesOnlyWhatItHad(t *testing.T) {
 		if slices.Contains(p.Replicas, 5) && stays != 2 || !slices.Contains(p.Replicas, 5) && stays != 3 {
 			t.Errorf("%v became %v", p.Replicas, next)
 		}
-		e.apply(change{Replicas: &replicasMoved{orders.ID, p.Index, next}})
+		e.apply(change{Replicas: &replicasMoved{orders.ID, p.Index, next, false}})
 	}
 	loads := e.image.Load()
 	for node, l := range loads {

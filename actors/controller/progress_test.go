@@ -53,7 +53,7 @@ func TestAStuckMoveGivesWayToTheNext(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRebuild([]int32{1, 2, 3}, []int32{1, 2, 3}, []int32{1, 2, 3})
-			r.send(r.now().topics["orders"], 0, []int32{4, 2, 3})
+			r.send(r.now().topics["orders"], 0, layout{nodes: []int32{4, 2, 3}})
 			for copied := range int64(3) { // a slow move keeps its turn
 				r.in.usage[4].Replicas[TopicID{1}][0] = ReplicaSize{Bytes: copied, Filling: true}
 				r.expectMoving(t, stalledAfter, "orders", 0)
@@ -67,7 +67,7 @@ func TestAStuckMoveGivesWayToTheNext(t *testing.T) {
 
 func TestAnOperatorsMoveDelaysNoRebuild(t *testing.T) {
 	r := newRebuild([]int32{2}, []int32{1, 2, 3})
-	r.send(r.now().topics["orders"], 0, []int32{3})
+	r.send(r.now().topics["orders"], 0, layout{nodes: []int32{3}})
 	r.expectMoving(t, 0, "orders", 0, 1)
 }
 

@@ -142,6 +142,8 @@ type Placement struct {
 	Topic    string
 	Index    int32
 	Replicas []int32 // nil takes back a move that is under way
+	// AllVoters says that Replicas end with the third voter, if the partition has one.
+	AllVoters bool `json:",omitempty"`
 }
 
 // AlterConfigs asks for configs of resources to be changed. ValidateOnly

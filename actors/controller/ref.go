@@ -222,6 +222,9 @@ func (r Ref) CreateTopics(ctx context.Context, topics []NewTopic, validateOnly b
 	if err := enableTiering(ctx, r, validateOnly, topics, CreateTopics{Topics: topics, ValidateOnly: true}); err != nil {
 		return nil, err
 	}
+	if !validateOnly {
+		r.EnableThirdVoters(ctx) // a cluster that has just formed
+	}
 	return r.ask(ctx, CreateTopics{Topics: topics, ValidateOnly: validateOnly})
 }
 

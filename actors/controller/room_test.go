@@ -38,7 +38,7 @@ func TestAMoveNeedsRoomBesideTheMovesUnderWay(t *testing.T) {
 	move := func(indexes ...int32) (results []Result) {
 		var q MoveReplicas
 		for _, index := range indexes {
-			q.Partitions = append(q.Partitions, Placement{"orders", index, []int32{2}})
+			q.Partitions = append(q.Partitions, Placement{Topic: "orders", Index: index, Replicas: []int32{2}})
 		}
 		return m.decide(q, in)
 	}
@@ -65,7 +65,7 @@ func TestAMoveNeedsRoomBesideTheMovesUnderWay(t *testing.T) {
 func TestAReplicaThatIsBeingRefilledTakesRoom(t *testing.T) {
 	m, in := cramped([][]int32{{1, 2}, {1}}, 0, 150)
 	in.usage[2].Replicas[TopicID{1}][0] = ReplicaSize{Filling: true}
-	expectNoRoom(t, "move", m.decide(MoveReplicas{[]Placement{{"orders", 1, []int32{2}}}}, in)[0].Err, "other moves need 100 MiB")
+	expectNoRoom(t, "move", m.decide(MoveReplicas{[]Placement{{Topic: "orders", Index: 1, Replicas: []int32{2}}}}, in)[0].Err, "other moves need 100 MiB")
 }
 
 func TestScalingUsesTheNodesWithRoomOrChangesNothing(t *testing.T) {

@@ -44,7 +44,7 @@ func requestOf(t *testing.T, verb string, list []string) any {
 	case "move":
 		q := MoveReplicas{}
 		for _, w := range parts(list) {
-			p := Placement{Topic: name(w), Index: int32(w.number("partition", 0))}
+			p := Placement{Topic: name(w), Index: int32(w.number("partition", 0)), AllVoters: w.has("all-voters")}
 			if r, ok := w.values["replicas"]; ok {
 				p.Replicas = lists(r)[0]
 			}
@@ -73,6 +73,8 @@ func requestOf(t *testing.T, verb string, list []string) any {
 			}
 		}
 		return q
+	case "enable":
+		return AlterObjects{Changes: []ObjectChange{{Kind: featureKind, Name: list[0], Value: []byte("true")}}, Version: 1}
 	case "ids":
 		return AllocateProducers{}
 	default:

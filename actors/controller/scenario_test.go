@@ -279,9 +279,9 @@ func (s *scene) show(what []string) string {
 		case "ways":
 			for _, t := range i.Topics() {
 				for _, p := range t.Partitions {
-					fmt.Fprintf(&out, "  %s-%d made at %d on %v, is on %v", t.Name, p.Index, p.Created, p.Founders, p.Replicas)
+					fmt.Fprintf(&out, "  %s-%d made at %d on %v, is on %v", t.Name, p.Index, p.Created, p.Founders, shown(p.current()))
 					if p.Target != nil {
-						fmt.Fprintf(&out, ", to %v since %d", p.Target, p.TargetAt)
+						fmt.Fprintf(&out, ", to %v since %d", shown(p.wanted()), p.TargetAt)
 					}
 					out.WriteString("\n")
 				}
@@ -304,6 +304,14 @@ func (s *scene) show(what []string) string {
 	return out.String()
 }
 
+// shown has a third voter after a plus.
+func shown(l layout) string {
+	if l.thirdVoter {
+		return fmt.Sprintf("%v+%d", l.listed(), l.nodes[2])
+	}
+	return fmt.Sprint(l.nodes)
+}
+
 func describe(r Result) string {
 	var refusal *Refusal
 	switch {
@@ -318,7 +326,7 @@ func describe(r Result) string {
 	}
 	var replicas []string
 	for _, p := range r.Topic.Partitions {
-		replicas = append(replicas, fmt.Sprint(p.Replicas))
+		replicas = append(replicas, shown(p.current()))
 	}
 	kind := ""
 	if r.Topic.Internal {

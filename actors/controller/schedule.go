@@ -27,6 +27,7 @@ func (s *schedule) step(m *machine, now time.Time, in Input, voters []int32) {
 	lost := func(node int32) bool { return s.leaves(m.now(), node, now, m.settings.lostAfter()) }
 	s.moves.prune(m.now())
 	s.replicas(m, lost, in, now)
+	s.thirdVoters(m, in, now)
 	s.internal(m, in, now)
 	s.removals(m, voters)
 	m.reviewDrains()
@@ -122,7 +123,7 @@ func (s *schedule) replicas(m *machine, lost func(int32) bool, in Input, now tim
 		if p.Target == nil {
 			moving++
 		}
-		m.send(e.topic, e.index, next)
+		m.send(e.topic, e.index, p.wanted().on(next))
 	}
 	s.noRoom = spread.noRoom
 }
@@ -145,7 +146,7 @@ func (s *schedule) rebuilding(image *Image, lost func(int32) bool, in Input, now
 func (s *schedule) internal(m *machine, in Input, now time.Time) {
 	// Not a node that is down and has yet to be fenced: that would undo the scaling that its removal needs.
 	up := slices.DeleteFunc(m.now().liveStores(), func(node int32) bool { return in.Up != nil && !in.Up(node) })
-	factor := min(internalFactor, len(up))
+	factor := m.internalFactor(len(up))
 	for _, t := range m.now().sorted {
 		if !t.Internal {
 			continue
@@ -156,7 +157,7 @@ func (s *schedule) internal(m *machine, in Input, now time.Time) {
 				continue
 			}
 			if p.Target == nil {
-				m.send(t, p.Index, newSpread(m.now()).only(up).resize(t, p, factor))
+				m.send(t, p.Index, layout{nodes: newSpread(m.now()).only(up).resize(t, p, factor)})
 				return
 			}
 			if in, ok := in.measured(); !ok || s.moves.advances(m.now(), t, p, in, now) {

@@ -25,9 +25,9 @@ func (i *Image) changes() []change {
 	for _, t := range i.sorted {
 		list = append(list, change{Topic: t.made()})
 		for _, p := range t.Partitions {
-			for _, way := range [][]int32{p.Detour, p.Target} { // the second is taken in the place of the first
-				if way != nil {
-					list = append(list, change{Target: &targetSet{t.ID, p.Index, way, p.TargetAt}})
+			for _, way := range []layout{{nodes: p.Detour}, {p.Target, p.TargetHasThirdVoter}} { // the second is taken in the place of the first
+				if way.nodes != nil {
+					list = append(list, change{Target: &targetSet{t.ID, p.Index, way.nodes, way.thirdVoter, p.TargetAt}})
 				}
 			}
 		}
@@ -85,6 +85,9 @@ func (t *Topic) made() *topicMade {
 		made.Founders, made.Created = append(made.Founders, p.Founders), append(made.Created, p.Created)
 		raised = raised || p.LeaderEpoch != 0
 		elsewhere = elsewhere || !slices.Equal(p.Founders, p.Replicas)
+		if p.HasThirdVoter {
+			made.ThirdVoters = append(made.ThirdVoters, p.Index)
+		}
 		if p.Moved && !p.FirstMove { // its target follows, and sets both
 			made.Moved = append(made.Moved, p.Index)
 		}

@@ -16,9 +16,9 @@ func TestASnapshotKnowsWhichPartitionsHaveMoved(t *testing.T) {
 	for _, c := range []change{
 		{Topic: &topicMade{Name: "orders", ID: id, Replicas: [][]int32{{1, 2, 3}, {1, 2, 3}, {1, 2, 3}}}},
 		{Target: &targetSet{ID: id, Index: 1, Replicas: []int32{2}}},
-		{Replicas: &replicasMoved{id, 1, []int32{2}}},
+		{Replicas: &replicasMoved{id, 1, []int32{2}, false}},
 		{Target: &targetSet{ID: id, Index: 1, Replicas: []int32{1, 2, 3}}},
-		{Replicas: &replicasMoved{id, 1, []int32{1, 2, 3}}},
+		{Replicas: &replicasMoved{id, 1, []int32{1, 2, 3}, false}},
 		{Target: &targetSet{ID: id, Index: 2, Replicas: []int32{4}}},
 		{Target: &targetSet{ID: id, Index: 2, Replicas: []int32{5}}},
 		{Target: &targetSet{ID: id, Index: 2, Replicas: []int32{1}}},

@@ -24,3 +24,13 @@ func (i *Image) liveStores() (nodes []int32) {
 	}
 	return nodes
 }
+
+// lastingStores are the nodes that may get replicas, now or once they are back or undrained.
+func (i *Image) lastingStores() (nodes []int32) {
+	for _, b := range i.Brokers {
+		if b.State != Gone && !b.Remove && i.Stores(b) && !i.Cordoned(b.Node) {
+			nodes = append(nodes, b.Node)
+		}
+	}
+	return nodes
+}

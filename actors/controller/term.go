@@ -355,7 +355,7 @@ func (a *Actor) step() {
 	voters, _ := a.env.Metadata.Members()
 	a.term.schedule.step(m, now, a.input(), voters)
 	if err := a.term.schedule.warning(now); err != nil {
-		a.env.Log.Warn("replicas of a lost or leaving node wait for disk space", "err", err)
+		a.env.Log.Warn("new replicas wait for disk space", "err", err)
 	}
 	if len(m.staged) > 0 {
 		a.commit(&group{})

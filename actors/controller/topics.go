@@ -19,9 +19,6 @@ const (
 	// partitionsMax is how many partitions one topic may have, and how many one
 	// request may make.
 	partitionsMax = 10_000
-	// internalFactor is how many replicas the topics of coordinators have, where
-	// there are as many nodes.
-	internalFactor = 3
 )
 
 // CheckName says why no topic can be called name, or nil.
@@ -112,6 +109,13 @@ func (m *machine) createTopic(t NewTopic, again bool, room *int, in Input) (*Top
 	if made.Replicas, err = m.replicasOf(t, made.ID, in); err != nil {
 		return nil, err
 	}
+	nodes := newCandidates(m.now(), in)
+	made.Replicas, made.ThirdVoters = nodes.addThirdVoters(m.now(), made.ID, 0, made.Replicas)
+	if len(t.Replicas) > 0 {
+		if err := nodes.checkAssigned(made.Replicas); err != nil {
+			return nil, err
+		}
+	}
 	if len(made.Replicas) > *room {
 		return nil, refuse(kerr.PolicyViolation, "%d partitions; one request creates at most %d", len(made.Replicas), partitionsMax)
 	}
@@ -150,11 +154,7 @@ func (m *machine) replicasOf(t NewTopic, id TopicID, in Input) ([][]int32, error
 		case t.Partitions != -1:
 			return nil, refuse(kerr.InvalidRequest, "with a replica assignment, the partition count must be -1")
 		}
-		given, err := m.replicasGiven(t.Replicas)
-		if err != nil {
-			return nil, err
-		}
-		return given, newCandidates(m.now(), in).checkAssigned(given)
+		return m.replicasGiven(t.Replicas)
 	}
 	count, factor := int64(t.Partitions), int64(t.Factor)
 	switch {
@@ -169,9 +169,9 @@ func (m *machine) replicasOf(t NewTopic, id TopicID, in Input) ([][]int32, error
 	nodes := newCandidates(m.now(), in)
 	switch {
 	case factor == -1 && internal[t.Name]:
-		factor = int64(nodes.clamp(internalFactor))
+		factor = int64(m.internalFactor(nodes.clamp(replicasUsual)))
 	case factor == -1:
-		factor = m.now().Shared("default.replication.factor", int64(cmp.Or(m.settings.Factor, m.now().UsualFactor())))
+		factor = m.defaultFactor()
 	}
 	if count > partitionsMax {
 		return nil, refuse(kerr.InvalidPartitions, "%d partitions; a topic has at most %d", count, partitionsMax)
@@ -328,9 +328,8 @@ func (m *machine) grow(q MorePartitions, again bool, room *int, in Input) (*Topi
 		return nil, refuse(kerr.PolicyViolation, "%d partitions; one request creates at most %d", more, partitionsMax)
 	}
 	factor := int(t.ReplicationFactor())
-	replicas := q.Replicas
+	replicas, nodes := q.Replicas, newCandidates(m.now(), in)
 	if len(replicas) == 0 {
-		nodes := newCandidates(m.now(), in)
 		if err := cmp.Or(m.now().checkUncordoned(factor, nodes.all()), nodes.check(factor)); err != nil {
 			return nil, err
 		}
@@ -344,8 +343,11 @@ func (m *machine) grow(q MorePartitions, again bool, room *int, in Input) (*Topi
 			return nil, err
 		}
 	}
-	if err := newCandidates(m.now(), in).checkAssigned(q.Replicas); err != nil {
-		return nil, err
+	replicas, thirdVoters := nodes.addThirdVoters(m.now(), t.ID, has, replicas)
+	if len(q.Replicas) > 0 {
+		if err := nodes.checkAssigned(replicas); err != nil {
+			return nil, err
+		}
 	}
 	if t.KeepsOrder() {
 		if err := scalable(t, q.Count); err != nil {
@@ -355,19 +357,20 @@ func (m *machine) grow(q MorePartitions, again bool, room *int, in Input) (*Topi
 	}
 	*room -= more
 	m.applyGrowthFloor(t, q.Count)
-	m.stage(change{Partitions: &partitionsAdded{t.ID, int32(has), replicas}})
+	m.stage(change{Partitions: &partitionsAdded{t.ID, int32(has), replicas, thirdVoters}})
 	return m.now().topics[t.Name], nil
 }
 
 func (m *machine) moveReplicas(q MoveReplicas, in Input) []Result {
-	results, room := make([]Result, len(q.Partitions)), newRoom(m.now(), in.usage)
+	results := make([]Result, len(q.Partitions))
+	s := newSpread(m.now()).only(slices.DeleteFunc(m.now().liveStores(), in.isFull)).within(in.usage)
 	for n, p := range q.Partitions {
-		results[n].Topic, results[n].Err = m.move(p, room)
+		results[n].Topic, results[n].Err = m.move(p, s)
 	}
 	return results
 }
 
-func (m *machine) move(p Placement, room *room) (*Topic, error) {
+func (m *machine) move(p Placement, s *spread) (*Topic, error) {
 	t, err := m.topic(p.Topic)
 	if err != nil {
 		return nil, err
@@ -378,14 +381,19 @@ func (m *machine) move(p Placement, room *room) (*Topic, error) {
 	case p.Replicas == nil:
 		return m.cancel(t, p.Index)
 	}
-	if err := m.checkReplicas(p.Replicas, t.Partitions[p.Index].Nodes(), len(p.Replicas)); err != nil {
+	part := &t.Partitions[p.Index]
+	if err := m.checkReplicas(p.Replicas, part.Nodes(), len(p.Replicas)); err != nil {
 		return nil, err
 	}
-	if err := room.check(t, &t.Partitions[p.Index], p.Replicas); err != nil {
+	if err := s.room.check(t, part, p.Replicas); err != nil {
 		return nil, err
 	}
-	room.reserve(t.ID, &t.Partitions[p.Index], p.Replicas, 1)
-	m.send(t, p.Index, p.Replicas)
+	s.room.reserve(t.ID, part, p.Replicas, 1)
+	if p.AllVoters {
+		m.send(t, p.Index, part.wanted().on(p.Replicas))
+	} else {
+		m.send(t, p.Index, s.withThirdVoter(t, part, p.Replicas))
+	}
 	return m.now().topics[t.Name], nil
 }
 
@@ -395,7 +403,7 @@ func (m *machine) cancel(t *Topic, index int32) (*Topic, error) {
 	if p.Target == nil || p.Reverting() {
 		return nil, refuse(kerr.NoReassignmentInProgress, "partition %s-%d has no reassignment in progress", t.Name, index)
 	}
-	m.stage(change{Target: &targetSet{ID: t.ID, Index: index, Replicas: p.Replicas}})
+	m.stage(change{Target: &targetSet{ID: t.ID, Index: index, Replicas: p.Replicas, ThirdVoter: p.HasThirdVoter}})
 	return m.now().topics[t.Name], nil
 }
 
