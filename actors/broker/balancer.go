@@ -26,8 +26,8 @@ type balancer struct {
 func (b *balancer) wantedLeader(image *controller.Image, ref partition.Ref, p *controller.Partition) int32 {
 	preferred := image.Preferred(p)
 	me, _ := image.Broker(b.env.Node())
-	// A draining node does not wait for a preferred replica that is behind.
-	awaited := me.Live() || slices.Contains(ref.InSync(), uint64(preferred))
+	// Neither a draining node nor a third voter waits for a preferred replica that is behind.
+	awaited := me.Live() && p.ThirdVoter() != me.Node || slices.Contains(ref.InSync(), uint64(preferred))
 	if awaited && !stopping(image, preferred) && !b.watchdog.avoids(ref.ID(), preferred) && !b.disks.isFull(b.env.Node()) {
 		return preferred
 	}

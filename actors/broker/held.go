@@ -259,14 +259,14 @@ func (h *heldLogs) beginTakeover(image *controller.Image, at place, p *controlle
 	if err != nil {
 		return err
 	}
-	to, _ := json.Marshal(controller.WantedReplicas(p)) // numbers
+	to, _ := json.Marshal(p.WantedListed()) // numbers
 	w.Sets = append(w.Sets, persistence.KV{Key: at.takeoverKey(), Value: to})
 	if err := h.env.Store.Do(w); err != nil {
 		return err
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.takeovers[at] = controller.WantedReplicas(p)
+	h.takeovers[at] = p.WantedListed()
 	h.loop.nudge()
 	return nil
 }

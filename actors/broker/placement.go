@@ -212,9 +212,8 @@ func (pl *placement) topic(ctx context.Context, image *controller.Image, t *cont
 		copy(is.refs, was.refs)
 		for n, r := range is.refs {
 			// An interrupted pass may have left other configs than was has.
-			if r != (partition.Ref{}) && (pl.last == nil || was.mirror != is.mirror || !maps.Equal(was.configs, values) || t.Closed(int32(n)) != was.topic.Closed(int32(n))) {
-				config.Retired = t.Closed(int32(n))
-				r.Configure(config)
+			if r != (partition.Ref{}) && (pl.last == nil || was.mirror != is.mirror || !maps.Equal(was.configs, values) || traitsOf(t, n) != traitsOf(was.topic, n)) {
+				r.Configure(traitsOf(t, n).applied(config))
 			}
 		}
 		if len(was.refs) > len(is.refs) {
@@ -234,8 +233,7 @@ func (pl *placement) topic(ctx context.Context, image *controller.Image, t *cont
 			is.whole = false // see holdBack
 			continue
 		}
-		config.Retired = t.Closed(int32(n))
-		ref, startErr := pl.startPartition(image, t, int32(n), config, logs)
+		ref, startErr := pl.startPartition(image, t, int32(n), traitsOf(t, n).applied(config), logs)
 		if startErr != nil {
 			err, is.whole = startErr, false
 			continue
@@ -244,6 +242,25 @@ func (pl *placement) topic(ctx context.Context, image *controller.Image, t *cont
 		pl.starts.after(ctx, ref, pl.env.Exchange)
 	}
 	return is, left, err
+}
+
+// partitionTraits are where the config of a partition differs from its topic's.
+type partitionTraits struct{ retired, thirdVoter bool }
+
+func traitsOf(t *controller.Topic, n int) partitionTraits {
+	if n >= len(t.Partitions) {
+		return partitionTraits{retired: t.Closed(int32(n))}
+	}
+	p := &t.Partitions[n]
+	return partitionTraits{t.Closed(int32(n)), p.HasThirdVoter || p.TargetHasThirdVoter && len(p.Replicas) < len(p.Target)}
+}
+
+func (traits partitionTraits) applied(c partition.Config) partition.Config {
+	c.Retired = traits.retired
+	if traits.thirdVoter { // the cap is the replication factor, or a third voter that is down would stop the partition
+		c.MinInSync = min(c.MinInSync, 2)
+	}
+	return c
 }
 
 // ambiguousProducerIDs is 0 for a topic that an earlier release has promoted, so that an upgrade stops no

@@ -88,6 +88,9 @@ func (r *reassignment) reassign(in *service.Run) {
 		if r.env.Exchange != nil {
 			s.look(in.Ctx)
 			r.endOverdueDrain(in.Ctx)
+			if r.leaders.ControllerNode() == r.env.Node() {
+				r.catalog.Controller().EnableThirdVoters(in.Ctx)
+			}
 		}
 	})
 }
@@ -282,7 +285,8 @@ func (s *shepherd) prefer(image *controller.Image, at place, ref partition.Ref, 
 		s.since[at] = since
 	}
 	me, _ := image.Broker(self)
-	if leaves := !me.Live() || s.owner.disks.isFull(self); waits && since.After(time.Now()) || !leaves && time.Since(since) < s.owner.env.rebalanceDelay() {
+	leaves := !me.Live() || s.owner.disks.isFull(self) || p.ThirdVoter() == self
+	if waits && since.After(time.Now()) || !leaves && time.Since(since) < s.owner.env.rebalanceDelay() {
 		return
 	}
 	// An upload is what frees a full disk.

@@ -249,7 +249,7 @@ func (h *heldLogs) advance(ctx context.Context, held map[place]heldLog, takeover
 			target = to
 		}
 		var err error
-		if target != nil && !slices.Equal(target, controller.WantedReplicas(p)) {
+		if target != nil && !slices.Equal(target, p.WantedListed()) {
 			err = h.move(ctx, controller.Placement{Topic: id.Topic, Index: id.Index, Replicas: target})
 		}
 		if err == nil && (!waiting || p == nil) {

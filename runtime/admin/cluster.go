@@ -52,6 +52,10 @@ type ClusterStatus struct {
 	Leaderless []string `json:"leaderless"`
 	Behind     []string `json:"behind"`
 	Moves      []Move   `json:"moves"`
+	// AwaitThirdVoter and NoThirdVoter are the partitions with only two replicas, which stop with either
+	// node. The first are getting a third voter; the others cannot get one now.
+	AwaitThirdVoter []string `json:"awaitThirdVoter,omitempty"`
+	NoThirdVoter    []string `json:"noThirdVoter,omitempty"`
 	// Stuck are the partitions that cannot move, or leave a node, as was ordered.
 	Stuck []StuckPartition `json:"stuck,omitempty"`
 	// CatchingUp are the partitions whose replica on the answering node is not in sync yet.
@@ -231,6 +235,7 @@ func (s ClusterStatus) Problems() (list []string) {
 		}
 	}
 	some("an under-replicated partition", "under-replicated partitions", s.Behind)
+	some("a partition that waits for the copy to its third voter", "partitions that wait for the copy to their third voter", s.AwaitThirdVoter)
 	return append(list, s.Unconfirmed...)
 }
 

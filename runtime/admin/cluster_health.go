@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/sluicehq/sluice/internal/text/plural"
 )
 
 // servingActors are the roots of the actors that clients and replicas depend on. Without the
@@ -28,10 +30,14 @@ func (s ClusterStatus) StopBlockers() []string {
 }
 
 // Warnings name what an operator has ordered and may have forgotten: a rehearsal, and drains.
-// They also name the data disks that are full, recent losses, and the streams groups that are not ready.
+// They also name the partitions without a third voter, the data disks that are full, recent losses, and the streams groups that are not ready.
 func (s ClusterStatus) Warnings() (list []string) {
 	if s.Fence.Set() && !s.Fence.RefusesWrites() {
 		list = append(list, s.Fence.String())
+	}
+	if n := len(s.NoThirdVoter); n > 0 {
+		list = append(list, fmt.Sprintf("%s only two replicas, and would stop with either node (%s): a third voter needs a third node that can take replicas, and this version on every node",
+			plural.Irregular(n, "partition has", "partitions have"), plural.Some(s.NoThirdVoter, 5)))
 	}
 	for _, n := range s.Nodes {
 		if n.State == "draining" && n.Reached && !n.Leaving && !n.UntilRestart {

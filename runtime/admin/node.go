@@ -142,7 +142,7 @@ type TopicStatus struct {
 	Internal   bool              `json:"internal,omitempty"`
 	Configs    map[string]string `json:"configs,omitempty"` // those of its own
 	Partitions []PartitionStatus `json:"partitions"`
-	// Assignment has the replicas of each partition, the preferred leader first.
+	// Assignment has the replicas of each partition, the preferred leader first, without a third voter.
 	Assignment [][]int32 `json:"assignment,omitempty" broker:"id"`
 }
 

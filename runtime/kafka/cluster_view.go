@@ -74,7 +74,10 @@ func (v *clusterView) stateOf(image *controller.Image, t *controller.Topic, p *c
 	node, epoch, inSync, ok := v.leaders.Leadership(id)
 	is := state{leader: node, epoch: max(epoch, -1), replicas: replicasOf(p), inSync: inSync}
 	if p.Reverting() && (!ok || slices.Contains(p.Replicas, node)) {
-		is.replicas = p.Replicas
+		is.replicas = p.Listed()
+	}
+	if ok && !slices.Contains(is.replicas, node) && slices.Contains(p.Nodes(), node) {
+		is.replicas = append(slices.Clone(is.replicas), node) // a third voter, until it has handed over
 	}
 	for _, n := range is.replicas {
 		if !v.leaders.Reachable(image, n) || v.leaders.ReplicaOffline(id, n) {
@@ -92,15 +95,6 @@ func (v *clusterView) stateOf(image *controller.Image, t *controller.Topic, p *c
 	is.inSync = slices.DeleteFunc(slices.Clone(is.inSync), func(n int32) bool { return at(n) < 0 || slices.Contains(is.offline, n) })
 	slices.SortFunc(is.inSync, func(a, b int32) int { return at(a) - at(b) })
 	return is
-}
-
-// replicasOf lists p's replicas as Kafka does: during a reassignment the target, then those that leave.
-func replicasOf(p *controller.Partition) []int32 {
-	if p.Target == nil {
-		return p.Nodes()
-	}
-	leaving := slices.DeleteFunc(slices.Clone(p.Nodes()), func(n int32) bool { return slices.Contains(p.Target, n) })
-	return slices.Concat(p.Target, leaving)
 }
 
 // presumedISR stands in for an ISR that no leader has announced. A known leader vouches

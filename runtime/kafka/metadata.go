@@ -11,7 +11,9 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/txn"
+	"github.com/sluicehq/sluice/internal/kafka/kafkatag"
 	"github.com/sluicehq/sluice/internal/kafka/nullable"
+	"github.com/sluicehq/sluice/internal/kafka/thirdvoter"
 )
 
 // Metadata (3), versions 0 to 13: the brokers, and topics with where their
@@ -177,12 +179,16 @@ func (h *topicHandler) describeTopic(image *controller.Image, t *controller.Topi
 		resp.AuthorizedOperations = topicOperations
 	}
 	resp.Partitions = make([]kmsg.MetadataResponseTopicPartition, len(t.Partitions))
+	_, thirdVoters := kafkatag.Find(&req.UnknownTags, thirdvoter.Tag)
 	for i := range t.Partitions {
 		p, q := &t.Partitions[i], &resp.Partitions[i]
 		q.Default()
 		is := h.stateOf(image, t, p)
 		q.Partition, q.Leader, q.LeaderEpoch, q.ErrorCode = p.Index, is.leader, is.epoch, is.code
 		q.Replicas, q.ISR, q.OfflineReplicas = is.replicas, is.inSync, is.offline
+		if thirdVoters && len(p.Listed()) == 2 {
+			thirdvoter.Answer(&q.UnknownTags, h.thirdVoterOf(image, t.Name, p))
+		}
 	}
 	return resp
 }

@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -72,8 +71,7 @@ func checkSameFactor(t *controller.Topic, p controller.Placement) error {
 	if p.Index < 0 || int(p.Index) >= len(t.Partitions) || len(p.Replicas) == 0 {
 		return nil
 	}
-	now := &t.Partitions[p.Index]
-	factor := cmp.Or(len(now.Target), len(now.Replicas))
+	factor := len(t.Partitions[p.Index].WantedListed())
 	if factor == len(p.Replicas) {
 		return nil
 	}
@@ -91,7 +89,7 @@ func (h *partitionHandler) listReassignments(r *request) {
 		to := kmsg.NewListPartitionReassignmentsResponseTopic()
 		to.Topic = t.Name
 		for n := range t.Partitions {
-			if p := &t.Partitions[n]; p.Target != nil && !p.Reverting() && asked(indexes, p.Index) {
+			if p := &t.Partitions[n]; reassigned(p) && asked(indexes, p.Index) {
 				to.Partitions = append(to.Partitions, reassignment(p))
 			}
 		}
@@ -117,9 +115,9 @@ func reassignment(p *controller.Partition) kmsg.ListPartitionReassignmentsRespon
 	to.Partition, to.Replicas = p.Index, replicasOf(p)
 	for _, n := range to.Replicas {
 		switch {
-		case !slices.Contains(p.Target, n):
+		case !slices.Contains(p.WantedListed(), n):
 			to.RemovingReplicas = append(to.RemovingReplicas, n)
-		case !slices.Contains(p.Replicas, n):
+		case !slices.Contains(p.Listed(), n):
 			to.AddingReplicas = append(to.AddingReplicas, n)
 		}
 	}

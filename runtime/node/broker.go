@@ -342,7 +342,7 @@ func (ks *kafkaService) kafkaStatus(withTopics bool) *admin.KafkaStatus {
 		for i := range t.Partitions {
 			p, starting := partitionStatus(s.broker.Catalog, s.broker.Leaders, t, &t.Partitions[i])
 			topic.Partitions = append(topic.Partitions, p)
-			topic.Assignment = append(topic.Assignment, t.Partitions[i].Replicas)
+			topic.Assignment = append(topic.Assignment, t.Partitions[i].Listed())
 			k.Starting += starting
 		}
 		k.Topics = append(k.Topics, topic)

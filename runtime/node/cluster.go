@@ -66,6 +66,13 @@ func (ca clusterAdmin) Cluster() (admin.ClusterStatus, error) {
 			if catchingUp(p.Replicas, inSync, b.Node(), ok, time.Since(ca.env.started), votes) && !awaitsDisk(b, id) {
 				s.CatchingUp = append(s.CatchingUp, id.String())
 			}
+			switch {
+			case len(p.Replicas) != 2 || len(controller.WantedReplicas(p)) < 2 || !ok:
+			case len(p.Target) > 2 || image.GivesThirdVoters() && obstacles.hasSpare(p):
+				s.AwaitThirdVoter = append(s.AwaitThirdVoter, id.String())
+			default:
+				s.NoThirdVoter = append(s.NoThirdVoter, id.String())
+			}
 			reason := obstacles.of(p, leader, inSync)
 			if reason != "" && (!p.Reverting() || obstacles.leaves(p)) {
 				s.Stuck = append(s.Stuck, admin.StuckPartition{Topic: t.Name, Partition: p.Index, Nodes: p.Nodes(), Reason: reason})

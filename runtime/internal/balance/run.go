@@ -95,7 +95,7 @@ func reassign(ctx context.Context, b *broker.Broker, j *job) error {
 	var moves []move
 	var placements []controller.Placement
 	for _, m := range j.Active {
-		placement := controller.Placement{Topic: m.Topic, Index: m.Partition}
+		placement := controller.Placement{Topic: m.Topic, Index: m.Partition, AllVoters: true}
 		switch {
 		case j.Cancelling && m.Phase == copying:
 		case !j.Cancelling && m.Phase == pending:

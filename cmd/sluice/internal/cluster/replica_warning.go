@@ -21,7 +21,10 @@ func currentReplicas(ctx context.Context, c *admin.Client) (replicaCounts, error
 	}
 	counts := replicaCounts{}
 	for _, t := range s.Kafka.Topics {
-		for _, p := range t.Partitions {
+		for n, p := range t.Partitions {
+			if n < len(t.Assignment) { // without a third voter; earlier releases report only the count
+				p.Replicas = len(t.Assignment[n])
+			}
 			counts[t.Name] = append(counts[t.Name], p.Replicas)
 		}
 	}
@@ -63,7 +66,7 @@ func tolerance(replicas int) string {
 	case 1:
 		return "With 1 replica a partition survives no failure: it is unavailable while its node is down, and its records are lost with that disk"
 	case 2:
-		return "With 2 replicas a partition needs both: it is unavailable while either node is down, though its records survive the loss of one disk"
+		return "With 2 replicas a partition keeps a third copy as a voter, so it takes the space of 3 and stays available with one node down; without a third node it stops with either of the two"
 	}
 	return fmt.Sprintf("With %d replicas a partition stays available with up to %d of its nodes down, and its records survive the loss of up to %d of its disks",
 		replicas, (replicas-1)/2, replicas/2)

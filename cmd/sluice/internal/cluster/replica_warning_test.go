@@ -20,7 +20,7 @@ func TestOnlyFewerReplicasAreWarnedOf(t *testing.T) {
 		{0, []int32{1, 2, 3, 4}, ""},
 		{0, nil, ""}, // --cancel
 		{9, []int32{1}, ""},
-		{0, []int32{1, 3}, "orders-0: fewer replicas, from 3 to 2. With 2 replicas a partition needs both"},
+		{0, []int32{1, 3}, "orders-0: fewer replicas, from 3 to 2. With 2 replicas a partition keeps a third copy"},
 		{1, []int32{1}, "from 3 to 1. With 1 replica a partition survives no failure"},
 		{2, []int32{1, 2, 3, 4}, "up to 1 of its nodes down, and its records survive the loss of up to 2 of its disks"},
 	} {

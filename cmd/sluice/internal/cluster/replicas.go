@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
 	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
@@ -23,8 +22,8 @@ func ScaleReplicas(cmd *cobra.Command, c *admin.Client, form string, topic strin
 	if err := c.ScaleReplicas(cmd.Context(), admin.ScaleReplicas{Topic: topic, Replicas: replicas}); err != nil {
 		return err
 	}
-	if !before.warnScale(cmd.ErrOrStderr(), topic, replicas) {
-		kafkaclient.RemarkReplicas(cmd, topic, replicas)
+	if !before.warnScale(cmd.ErrOrStderr(), topic, replicas) && replicas == 2 {
+		cmd.PrintErrf("note: %s.\n", tolerance(replicas))
 	}
 	err = awaitMoves(cmd, c, wait, "scale topic "+topic, func(s admin.ClusterStatus) (left int, done bool) {
 		for _, m := range s.Moves {

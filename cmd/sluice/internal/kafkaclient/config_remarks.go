@@ -6,8 +6,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/spf13/cobra"
-
 	tables "github.com/sluicehq/sluice/topologies/configs"
 )
 
@@ -18,13 +16,5 @@ func RemarkNoEffect(w io.Writer, entityType string, set map[string]*string) {
 		if remark := table.Remark(name); remark != "" {
 			_, _ = fmt.Fprintln(w, "warning:", remark)
 		}
-	}
-}
-
-// RemarkReplicas says what users of Kafka do not expect of two replicas: most of
-// them is both.
-func RemarkReplicas(cmd *cobra.Command, topic string, replicas int) {
-	if replicas == 2 {
-		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s is available only while both replicas are up; use 3 replicas to tolerate a failure\n", topic)
 	}
 }

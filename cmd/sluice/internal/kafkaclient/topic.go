@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/kafka/thirdvoter"
 	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/internal/tierstore"
@@ -27,7 +28,8 @@ func CreateTopics(cmd *cobra.Command, broker *BrokerFlags, form string, names []
 	if err != nil {
 		return err
 	}
-	return broker.Asked(cmd, func(ctx context.Context, c *kadm.Client) error {
+	return broker.Requested(cmd, func(ctx context.Context, client *kgo.Client) error {
+		c := kadm.NewClient(client)
 		create, done := c.CreateTopics, "created"
 		if dry {
 			create, done = c.ValidateCreateTopics, "would be created"
@@ -44,7 +46,9 @@ func CreateTopics(cmd *cobra.Command, broker *BrokerFlags, form string, names []
 			}
 			o.Did(map[string]any{"topic": a.Topic, "id": TopicID(a.ID), "partitions": a.NumPartitions, "replicas": a.ReplicationFactor},
 				"%s %s: %s, %s", a.Topic, done, plural.Count(a.NumPartitions, "partition"), plural.Count(a.ReplicationFactor, "replica"))
-			RemarkReplicas(cmd, a.Topic, int(a.ReplicationFactor))
+			if a.ReplicationFactor == 2 && !dry {
+				RemarkTwoReplicas(ctx, client, cmd.ErrOrStderr(), a.Topic)
+			}
 		}
 		RemarkNoEffect(cmd.ErrOrStderr(), "topics", configs)
 		return o.End()
@@ -93,8 +97,9 @@ type PartitionRow struct {
 	End       int64   `json:"end"`   // one past the last record; -1 is unknown
 	Error     string  `json:"error,omitempty"`
 
-	Tier *tierstore.Usage `json:"tier,omitempty"`
-	Gaps offsetgap.List   `json:"gaps,omitempty"`
+	ThirdVoter *thirdvoter.Voter `json:"thirdVoter,omitempty"` // only describe asks for it
+	Tier       *tierstore.Usage  `json:"tier,omitempty"`
+	Gaps       offsetgap.List    `json:"gaps,omitempty"`
 }
 
 // TopicNames returns the name of each topic.
@@ -210,6 +215,7 @@ func PrintTopics(cmd *cobra.Command, broker *BrokerFlags, form string, names []s
 		}
 		addGaps(ctx, client, cmd.ErrOrStderr(), found)
 		for i := range found {
+			addThirdVoters(ctx, client, cmd.ErrOrStderr(), &found[i])
 			addTier(ctx, client, &found[i])
 		}
 		if err := addScaling(ctx, client, cmd.ErrOrStderr(), found); err != nil {
@@ -265,6 +271,9 @@ func writeTopic(w io.Writer, t TopicRow) error {
 			fmt.Sprint(p.Start), fmt.Sprint(p.End), cli.OrDash(p.Error)})
 	}
 	if err := cli.Table(w, "PARTITION LEADER EPOCH REPLICAS IN-SYNC START END ERROR", rows); err != nil {
+		return err
+	}
+	if err := writeThirdVoters(w, t); err != nil {
 		return err
 	}
 	return writeTier(w, t)

@@ -91,6 +91,11 @@ func newKafkaTopics() *cobra.Command {
 				}
 				return nil
 			case "describe":
+				for _, t := range found {
+					if t.HasTwoReplicas() {
+						kafkaclient.RemarkTwoReplicas(ctx, cl, cmd.ErrOrStderr(), t.Name)
+					}
+				}
 				return kafkaDescribe(ctx, cmd, c, found)
 			}
 			for _, t := range found {
@@ -168,6 +173,7 @@ func kafkaCreate(ctx context.Context, cl *kgo.Client, w, remarks io.Writer, topi
 		return err
 	}
 	fmt.Fprintf(w, "Created topic %s.\n", topic.Topic)
+	kafkaclient.RemarkTwoReplicas(ctx, cl, remarks, topic.Topic)
 	kafkaclient.RemarkNoEffect(remarks, "topics", configs)
 	return nil
 }

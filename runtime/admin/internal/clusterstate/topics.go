@@ -22,7 +22,7 @@ func (j *join) addTopics() {
 		last := j.previous.partitionsOf(topic)
 		for k := range topic.Partitions {
 			p := &topic.Partitions[k]
-			*p = Partition{Index: int32(k), Replicas: t.Partitions[k].Replicas, Target: t.Partitions[k].Target, Start: -1, End: -1}
+			*p = Partition{Index: int32(k), Replicas: t.Partitions[k].Replicas, Target: t.Partitions[k].Target, ThirdVoter: t.Partitions[k].HasThirdVoter, Start: -1, End: -1}
 			p.Leader, p.LeaderEpoch, p.InSync, _ = j.leaders.ShownLeadership(partition.ID{Topic: t.Name, Index: p.Index})
 			if k < len(last) {
 				p.Start, p.End, p.Bytes, p.liveBytes, p.at = last[k].Start, last[k].End, last[k].Bytes, last[k].liveBytes, last[k].at

@@ -196,6 +196,7 @@ type Topic struct {
 type Partition struct {
 	Index, Leader, LeaderEpoch int32   // Leader is -1 without one
 	Replicas, InSync, Target   []int32 // Target is nil unless it is moving
+	ThirdVoter                 bool    // the last of Replicas is one
 	Start, End                 int64   // log start offset and high watermark
 	Bytes                      int64   // on the leader's disk
 	Rate, ByteRate             float64

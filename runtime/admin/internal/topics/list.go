@@ -88,6 +88,7 @@ type TopicPartition struct {
 	Replicas    []int32 `json:"replicas" broker:"id"`
 	InSync      []int32 `json:"inSync" broker:"id"`
 	Target      []int32 `json:"target,omitempty" broker:"id"`
+	ThirdVoter  bool    `json:"thirdVoter,omitempty"`
 	Start       int64   `json:"start,string"`
 	End         int64   `json:"end,string"`
 	Bytes       int64   `json:"bytes"`
@@ -107,7 +108,7 @@ func Describe(s *clusterstate.Snapshot, t *clusterstate.Topic, q Query) TopicDet
 	page := paging.Window(t.Partitions, q.Query)
 	for i := range page {
 		p := &page[i]
-		d.Partitions = append(d.Partitions, TopicPartition{p.Index, p.Leader, p.LeaderEpoch, p.Replicas, p.InSync, p.Target, p.Start, p.End, p.Bytes, p.Rate, p.TierBytes})
+		d.Partitions = append(d.Partitions, TopicPartition{p.Index, p.Leader, p.LeaderEpoch, p.Replicas, p.InSync, p.Target, p.ThirdVoter, p.Start, p.End, p.Bytes, p.Rate, p.TierBytes})
 	}
 	for i := range s.Groups {
 		if g := &s.Groups[i].GroupState; len(d.Groups) < groupsMax && slices.Contains(g.Topics, t.Name) {

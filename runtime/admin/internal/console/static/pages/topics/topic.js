@@ -113,6 +113,7 @@ function partitions(page, detail) {
   /** @param {API.TopicPartition} p */
   const replicas = (p) => h('span', { class: 'row' },
     p.replicas?.map((id) => (p.inSync?.includes(id) ? nodeChip(name(id), id) : badge(`${name(id)} out of sync`, 'warn'))),
+    p.thirdVoter && badge(`${name(p.replicas?.at(-1) ?? -1)} is the third voter`, 'neutral', 'A full copy that keeps the partition available while one of its two replicas is down'),
     p.target && badge(`moving to ${p.target.map(name).join(', ')}`, 'info'));
   return table({
     label: 'Partitions', rows: detail.partitions, key: (p) => p.index, rowClass: (p) => p.leader < 0 && 'bad',
