@@ -84,16 +84,18 @@ func (n *Node) fillJAAS(kafkas *serverprops.Result) error {
 	}
 	logins := []serverprops.Login{kafkas.Login}
 	for _, l := range listeners {
-		if !l.Protocol.SASL() {
-			continue
-		}
-		p := security.Props{Configs: n.Kafka.Configs, Listener: security.ListenerName(l.Name)}
-		for _, mechanism := range configs.Members(cmp.Or(p.Get("sasl.enabled.mechanisms"), "GSSAPI")) {
-			logins = append(logins, serverprops.Login{Listener: p.Listener, Mechanism: mechanism})
-		}
+		logins = append(logins, n.loginsOf(l)...)
 	}
 	if err := serverprops.FillJAAS(n.Kafka.Configs, logins, kafkas.System); err != nil {
 		return err
+	}
+	if kafkas.Report != nil {
+		// Only Kafka's tools log in there. Without its entries the listener refuses them, and the node runs.
+		l := Listener{Name: kafkas.Controller.Name, Protocol: kafkas.Controller.Protocol}
+		if err := serverprops.FillJAAS(n.Kafka.Configs, n.loginsOf(l), kafkas.System); err != nil {
+			kafkas.Controller.Flaw = err
+		}
+		listeners = append(listeners, l)
 	}
 	for _, l := range listeners {
 		if l.Protocol.SASL() {
@@ -101,6 +103,18 @@ func (n *Node) fillJAAS(kafkas *serverprops.Result) error {
 		}
 	}
 	return nil
+}
+
+// loginsOf has a login for each SASL mechanism of l.
+func (n *Node) loginsOf(l Listener) (logins []serverprops.Login) {
+	if !l.Protocol.SASL() {
+		return nil
+	}
+	p := security.Props{Configs: n.Kafka.Configs, Listener: security.ListenerName(l.Name)}
+	for _, mechanism := range configs.Members(cmp.Or(p.Get("sasl.enabled.mechanisms"), "GSSAPI")) {
+		logins = append(logins, serverprops.Login{Listener: p.Listener, Mechanism: mechanism})
+	}
+	return logins
 }
 
 // ConvertedProperties is one node's file, as ConvertServerProperties has rewritten it.

@@ -42,6 +42,8 @@ func refusal(body kmsg.Request, code int16) kmsg.Response {
 		return share.Refuse(body, code)
 	case *kmsg.InitProducerIDRequest, *kmsg.EndTxnRequest:
 		return txn.Refusal(body, code)
+	case *kmsg.DescribeClusterRequest:
+		return clusterRefusal(kerr.TypedErrorForCode(code), "a controller listener needs the operation Alter on the cluster")
 	case *kmsg.AddOffsetsToTxnRequest:
 		return &kmsg.AddOffsetsToTxnResponse{ErrorCode: code}
 	case *kmsg.AddPartitionsToTxnRequest:

@@ -113,9 +113,6 @@ func (a apis) fillVersions(resp *kmsg.ApiVersionsResponse, version int16, cluste
 	resp.FinalizedFeatures = []kmsg.ApiVersionsResponseFinalizedFeature{{Name: metadataVersion, MinVersionLevel: metadataLevel, MaxVersionLevel: metadataLevel}}
 	supported := controller.SupportedFeatures()
 	for _, name := range slices.Sorted(maps.Keys(supported)) {
-		if !a.serves(name) {
-			continue
-		}
 		// Clients of version 3 fail on a level of 0 (KIP-1022).
 		if version > 3 {
 			resp.SupportedFeatures = append(resp.SupportedFeatures, kmsg.ApiVersionsResponseSupportedFeature{
@@ -144,19 +141,6 @@ func (v *clusterView) finalized() (levels map[string]int16, epoch int64) {
 	}
 	image := v.image()
 	return image.Features(), int64(image.Epoch)
-}
-
-// serves says whether the requests of a feature are served.
-func (a apis) serves(feature string) bool {
-	key, ok := featureKeys[feature]
-	return !ok || key < len(a) && a[key] != nil
-}
-
-// featureKeys are the features that need a request of their own.
-var featureKeys = map[string]int{
-	"group.version":   68, // ConsumerGroupHeartbeat
-	"share.version":   76, // ShareGroupHeartbeat
-	"streams.version": 88, // StreamsGroupHeartbeat
 }
 
 const softwareMax = 249 // bytes of a client's name or version

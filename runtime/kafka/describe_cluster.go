@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,22 +16,16 @@ import (
 
 // DescribeCluster (60), versions 0 to 2: the brokers and the controller. From
 // version 1 on clients say whether they want brokers or the controllers, which
-// answer elsewhere in Kafka and nowhere here. Brokers that cannot be reached are
+// only a controller listener lists. Brokers that cannot be reached are
 // fenced, and are told from version 2 on to who wants that.
 func (h *clusterHandler) describeCluster(r *request) {
 	req := r.body.(*kmsg.DescribeClusterRequest)
-	resp, image := kmsg.NewPtrDescribeClusterResponse(), h.image()
-	resp.ClusterID, resp.ControllerID, resp.EndpointType = cmp.Or(h.clusterID, image.ClusterID), h.controllerNode(), endpointBrokers
-	if r.version >= 1 && req.EndpointType != endpointBrokers {
-		err := kerr.UnsupportedEndpointType
-		if req.EndpointType == endpointControllers {
-			err = kerr.MismatchedEndpointType
-		}
-		resp.EndpointType, resp.ControllerID = req.EndpointType, -1
-		resp.ErrorCode, resp.ErrorMessage = err.Code, kmsg.StringPtr("unsupported endpoint type: this is a broker endpoint")
+	if resp := wrongEndpoint(req, endpointBrokers); resp != nil {
 		r.answer(resp)
 		return
 	}
+	resp, image := kmsg.NewPtrDescribeClusterResponse(), h.image()
+	resp.ClusterID, resp.ControllerID, resp.EndpointType = cmp.Or(h.clusterID, image.ClusterID), h.controllerNode(), endpointBrokers
 	named := h.leaders.Named(image)
 	for _, b := range image.Brokers {
 		up := named(b)
@@ -75,3 +70,27 @@ const (
 	endpointBrokers     = 1
 	endpointControllers = 2
 )
+
+// wrongEndpoint refuses a request that is not for an endpoint of the type own, or returns nil.
+// Version 0 means brokers, and knows neither error about endpoints.
+func wrongEndpoint(req *kmsg.DescribeClusterRequest, own int8) *kmsg.DescribeClusterResponse {
+	names := map[int8]string{endpointBrokers: "BROKER", endpointControllers: "CONTROLLER"}
+	wanted, code := req.EndpointType, kerr.MismatchedEndpointType
+	if req.Version == 0 {
+		wanted, code = endpointBrokers, kerr.InvalidRequest
+	}
+	switch {
+	case wanted == own:
+		return nil
+	case names[wanted] == "":
+		return clusterRefusal(kerr.UnsupportedEndpointType, fmt.Sprintf("Unsupported endpoint type %d", wanted))
+	}
+	// Tools and scripts match Kafka's text.
+	return clusterRefusal(code, fmt.Sprintf("The request was sent to an endpoint of type %s, but we wanted an endpoint of type %s", names[own], names[wanted]))
+}
+
+func clusterRefusal(code *kerr.Error, why string) *kmsg.DescribeClusterResponse {
+	resp := kmsg.NewPtrDescribeClusterResponse()
+	resp.ErrorCode, resp.ErrorMessage = code.Code, &why
+	return resp
+}

@@ -19,8 +19,8 @@ import (
 //   - Offsets count the entries of the metadata's log, with those that hold no
 //     change, as Kafka's do.
 //   - Members have from version 1 on the times at which they were heard and had
-//     all there was, from 2 on their directory's id; nodes are told with the
-//     address for clients, as there is none for controllers alone.
+//     all there was, from 2 on their directory's id; nodes are told with their
+//     controller listener, or else with the address for clients.
 func (h *clusterHandler) describeQuorum(r *request) {
 	req := r.body.(*kmsg.DescribeQuorumRequest)
 	resp, image := kmsg.NewPtrDescribeQuorumResponse(), h.image()
@@ -47,10 +47,13 @@ func (h *clusterHandler) describeQuorum(r *request) {
 		resp.Topics = append(resp.Topics, topic)
 	}
 	for _, m := range q.Members {
-		if b, ok := image.Broker(m.Node); ok && b.Host != "" {
+		listener, known := h.controllerListener(m.Node)
+		if b, ok := image.Broker(m.Node); !known && ok && b.Host != "" {
+			listener, known = kmsg.DescribeQuorumResponseNodeListener{Name: "PLAINTEXT", Host: b.Host, Port: uint16(b.Port)}, true
+		}
+		if known {
 			node := kmsg.NewDescribeQuorumResponseNode()
-			node.NodeID = m.Node
-			node.Listeners = []kmsg.DescribeQuorumResponseNodeListener{{Name: "PLAINTEXT", Host: b.Host, Port: uint16(b.Port)}}
+			node.NodeID, node.Listeners = m.Node, []kmsg.DescribeQuorumResponseNodeListener{listener}
 			resp.Nodes = append(resp.Nodes, node)
 		}
 	}

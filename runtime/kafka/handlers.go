@@ -44,7 +44,7 @@ func newHandlers(o Options, b *broker.Broker, l Limits, v *clusterView, t *throt
 		configs:    &configHandler{v, b.LogDirs, b.Progress, o.Log, o.Certificates, ceilings},
 		security:   &securityHandler{v, o.Authorizer != nil, o.Credentials},
 		tokens:     &tokenHandler{cluster: v, tokens: o.Tokens, log: o.Log},
-		cluster:    &clusterHandler{v, b.Coordination},
+		cluster:    &clusterHandler{v, b.Coordination, o.Controllers},
 	}
 }
 
@@ -92,4 +92,5 @@ type securityHandler struct {
 type clusterHandler struct {
 	*clusterView
 	coordination *broker.Coordination
+	controllers  func(node int32) string // see Options.Controllers
 }

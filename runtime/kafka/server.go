@@ -47,6 +47,10 @@ type Options struct {
 	// Listener is the name of the addresses that clients are told; "" is the usual
 	// ones.
 	Listener string
+	// Role is the kind of endpoint.
+	Role Role
+	// Controllers returns a node's controller listener as LISTENER://HOST:PORT, or "". It may be nil.
+	Controllers func(node int32) string
 	// Inside is for a server that has no port: its clients are in this process and
 	// come by Connect. They are told that this node is at InsideAddr.
 	Inside bool
@@ -163,7 +167,7 @@ func New(o Options) *Server {
 	t := &throttler{o.Quotas, b.Catalog}
 	h := newHandlers(o, b, l, cluster, t)
 	s := &Server{
-		o: o, log: o.Log, limits: l, apis: newAPIs(served(h)), memory: o.Memory, cluster: cluster, throttler: t, handlers: h,
+		o: o, log: o.Log, limits: l, apis: newAPIs(o.Role.apis(h)), memory: o.Memory, cluster: cluster, throttler: t, handlers: h,
 		authorizer: &authorizer{o.Authorizer, o.Denials, o.listenerName(), cluster, h.topics.toCreate},
 		stopping:   make(chan struct{}), conns: map[*conn]struct{}{}, pending: newPendingLogins(),
 	}

@@ -8,6 +8,8 @@ import (
 	"net"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/audit"
 	"github.com/sluicehq/sluice/runtime/internal/sasl"
@@ -121,9 +123,11 @@ func (s *session) admit(a *api, size int) error {
 	if a.key == saslAuthenticateKey && s.state != wantHandshake {
 		limit = s.offer.MaxRequest
 	}
+	// A controller answers DescribeCluster, to say that it needs a login.
+	opening := a.key == apiVersionsKey || kmsg.Key(a.key) == kmsg.DescribeCluster && s.conn.server.o.Role != BrokerRole
 	var why error
 	switch s.requests++; {
-	case a.key != saslHandshakeKey && a.key != saslAuthenticateKey && (a.key != apiVersionsKey || s.state != wantHandshake):
+	case a.key != saslHandshakeKey && a.key != saslAuthenticateKey && (!opening || s.state != wantHandshake):
 		why = fmt.Errorf("%s request before the login; the client's security.protocol must be SASL_PLAINTEXT or SASL_SSL", a.name)
 	case size > limit:
 		why = fmt.Errorf("%s of %d bytes; the limit before the login is %d", a.name, size, limit)

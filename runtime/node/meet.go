@@ -47,7 +47,7 @@ type meeting struct {
 
 // meet starts what joins this node to others. It comes before any actor is
 // spawned, as the transport gives the system its address.
-func (m *membership) meet(system *actor.ActorSystem, secure func(*transport.NATS) error) (*meeting, error) {
+func (m *membership) meet(system *actor.ActorSystem, secure func(*transport.NATS) error, port *controllerPort) (*meeting, error) {
 	c := m.env.Config.Cluster
 	was, err := broker.ClusterOf(m.env.store)
 	if err != nil { // the others may have what it takes to mend that
@@ -60,7 +60,7 @@ func (m *membership) meet(system *actor.ActorSystem, secure func(*transport.NATS
 		NATS: transport.NATS{Listen: c.Listen, Advertise: c.Advertise, Lines: c.Lines, Routes: c.Routes, URL: c.URL, Credentials: c.Credentials},
 	}
 	o.Registered, o.Copy = m.registeredIncarnation, broker.IsCopy(m.env.store)
-	o.Rehearsal = m.rehearsal
+	o.Rehearsal, o.Clients = m.rehearsal, port.admit
 	o.Addresses, o.Remember, o.Removed = readAddresses(m.env.Config), m.saveAddresses, m.removed
 	if err := secure(&o.NATS); err != nil {
 		return nil, err

@@ -54,6 +54,7 @@ type Node struct {
 	env          *environment
 	cluster      *membership
 	security     *nodeSecurity
+	controller   *controllerPort
 	kafka        *kafkaService
 	agents       *agentHost
 	faults       *faults.Registry
@@ -154,9 +155,13 @@ func Open(o Options) (*Node, error) {
 	if err := sec.secureAdminAPI(); err != nil {
 		return abort(err)
 	}
+	port := newControllerPort(env, cluster, sec)
 	if o.Config.Cluster.On() {
-		if cluster.meeting, err = cluster.meet(system, sec.clusterTLS); err != nil {
+		if cluster.meeting, err = cluster.meet(system, sec.clusterTLS, port); err != nil {
 			return abort(err)
+		}
+		if addr := cluster.ClusterAddr(); addr != "" {
+			port.opened(addr)
 		}
 	}
 	env.tree = supervise.NewTree(system, o.Log)
@@ -165,6 +170,7 @@ func Open(o Options) (*Node, error) {
 		return abort(err)
 	}
 	n := assemble(env, cluster, sec, kafka, slowDisk)
+	n.controller = port
 	if sec.audit, err = openAudit(o, env.tree); err != nil {
 		return abort(err)
 	}
@@ -207,6 +213,9 @@ func (n *Node) AdminParts() admin.Parts {
 func (n *Node) Serve(ctx context.Context) error {
 	if runsBroker(n.env.Config) {
 		if err := n.kafka.standbys.Start(ctx, func() error { return n.cluster.startInOwnCluster(ctx, n.kafka.startBroker) }); err != nil {
+			return err
+		}
+		if err := n.controller.start(n.kafka); err != nil {
 			return err
 		}
 	}

@@ -47,13 +47,14 @@ func probeRoute(ctx context.Context, address string) routeState {
 	defer func() { _ = socket.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = socket.Close() })()
 	_ = socket.SetDeadline(time.Now().Add(routeCheckTimeout))
+	_, _ = socket.Write([]byte("C")) // as CONNECT begins, so that a shared port greets at once; too short for TLS to refuse
 	switch n, err := socket.Read(make([]byte, 1)); {
 	case n > 0:
 		return routeGreets
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return routeSilent
 	}
-	return routeClosed // a proxy with nothing behind it
+	return routeClosed // a standalone node, or a proxy with nothing behind it
 }
 
 // routeCheck explains why a starting node does not reach its cluster. The cause is often a setting of the

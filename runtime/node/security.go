@@ -43,13 +43,16 @@ func (sec *nodeSecurity) storesUsers() bool {
 
 // listenerTLS loads the certificates of l, and has them watched.
 func (sec *nodeSecurity) listenerTLS(l config.Listener) (*kafka.TLS, error) {
-	server, err := certs.NewServer(listenerProps(sec.config.Kafka, l), l.Protocol)
+	return sec.serverTLS(listenerProps(sec.config.Kafka, l), l.Protocol)
+}
+
+func (sec *nodeSecurity) serverTLS(p security.Props, protocol security.Protocol) (*kafka.TLS, error) {
+	server, err := certs.NewServer(p, protocol)
 	if err != nil {
 		return nil, err
 	}
-	name := security.ListenerName(l.Name)
-	sec.certs.Add(name, server)
-	return &kafka.TLS{Certs: server, Listener: name}, nil
+	sec.certs.Add(p.Listener, server)
+	return &kafka.TLS{Certs: server, Listener: p.Listener}, nil
 }
 
 func (sec *nodeSecurity) tlsStatus() (all []admin.TLSStatus) {

@@ -21,7 +21,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	stopped, done := context.WithCancel(context.Background())
 	defer done()
 	steps := &stopSteps{
-		env: n.env, cluster: n.cluster, certs: n.security.certs, kafka: n.kafka, agents: n.agents,
+		env: n.env, cluster: n.cluster, certs: n.security.certs, kafka: n.kafka, controller: n.controller, agents: n.agents,
 		background: &n.background, forClients: &n.forClients, stopped: stopped,
 	}
 	shutdown.Run(ctx, n.env.Log, steps, tier)

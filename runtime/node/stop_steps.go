@@ -17,6 +17,7 @@ type stopSteps struct {
 	cluster                *membership
 	certs                  *certs.Watcher
 	kafka                  *kafkaService
+	controller             *controllerPort
 	agents                 *agentHost
 	background, forClients *background
 	// running has the agents that have not stopped, by name.
@@ -81,6 +82,7 @@ func (s *stopSteps) CloseClients(ctx context.Context) {
 	if others := s.env.OnDisconnect; others != nil {
 		wait.Start(others)
 	}
+	wait.Start(func() { s.controller.close(ctx) })
 	if served := s.kafka.served.Load(); served != nil {
 		for _, server := range served.kafka {
 			wait.Start(func() { _ = server.Close(ctx) }) // it fails only by cutting off what took too long

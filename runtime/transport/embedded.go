@@ -80,7 +80,7 @@ func embed(o Options, t *Transport, arrive arrival) (carrier, error) {
 	if err != nil {
 		return nil, fmt.Errorf("NATS server: %w", err)
 	}
-	log := &serverLog{t: t, fatal: make(chan string, 1), said: map[string]time.Time{}}
+	log := &serverLog{t: t, fatal: make(chan string, 1), listens: make(chan struct{}, 1), said: map[string]time.Time{}}
 	s.SetLoggerV2(log, false, false, false)
 	w.server = s
 	s.Start()
@@ -88,6 +88,7 @@ func embed(o Options, t *Transport, arrive arrival) (carrier, error) {
 		w.close()
 		return nil, fmt.Errorf("listen on %s: %w", o.Listen, err)
 	}
+	w.sharePort(o, t)
 	err = w.connect(o, t, arrive, "", func(l Lane) []nats.Option {
 		return []nats.Option{nats.InProcessServer(s), login[l]}
 	})

@@ -1,10 +1,12 @@
 package transport
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
 	"strconv"
 	"strings"
 	"time"
@@ -12,6 +14,8 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
+	"github.com/sluicehq/sluice/internal/kafka/alpn"
+	"github.com/sluicehq/sluice/runtime/internal/sharedport"
 	"github.com/sluicehq/sluice/runtime/transport/internal/direct"
 )
 
@@ -33,6 +37,8 @@ type NATS struct {
 	// Lines set to NoLines has routes carry the records too. Otherwise they go over
 	// direct connections to the Listen port of other nodes.
 	Lines string
+	// Clients is given the connections of Kafka's clients to Listen; see sharedport.Options.Client.
+	Clients func(ctx context.Context, conn net.Conn, secure bool)
 	// Key is known to all nodes of the cluster and nobody else; a server that
 	// does not know it is refused. "" asks for none.
 	Key string
@@ -69,6 +75,10 @@ func Start(o Options) (*Transport, error) {
 	if strings.ContainsAny(o.Subject, " \t\r\n.*>") {
 		return nil, fmt.Errorf("transport: subject %q must be one word without dots or wildcards", o.Subject)
 	}
+	if o.Listen != "" && o.TLS != nil {
+		o.TLS = o.TLS.Clone()
+		o.TLS.NextProtos = []string{alpn.Node}
+	}
 	return start(o, func(o Options, t *Transport, arrive arrival) (carrier, error) {
 		switch {
 		case o.URL != "" && o.Listen != "":
@@ -100,6 +110,7 @@ type wired struct {
 	server   *server.Server   // nil: not ours
 	options  *server.Options  // of server
 	acceptor *direct.Acceptor // nil: it takes no direct connections
+	port     *sharedport.Port // nil: server accepts by itself
 	conns    [lanes]*nats.Conn
 	max      int
 	prefix   [lanes]string // of subjects
@@ -200,6 +211,9 @@ func (w *wired) close() {
 			_ = c.FlushTimeout(flushMax)
 		}
 		c.Close()
+	}
+	if w.port != nil {
+		w.port.Close()
 	}
 	if w.server != nil {
 		w.server.Shutdown()

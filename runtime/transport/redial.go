@@ -55,6 +55,8 @@ type announcement struct {
 	Port   string `json:"port"`
 	// Direct says that it takes direct connections.
 	Direct bool `json:"direct,omitempty"`
+	// Controller is its endpoint for Kafka's admin clients, if it serves them.
+	Controller string `json:"controller,omitempty"`
 	// Peers are the addresses of the nodes that it is connected to. They introduce two nodes
 	// whose first attempt to connect failed.
 	Peers map[int32]string `json:"peers,omitempty"`
@@ -98,6 +100,7 @@ func (r *redialer) hear(data []byte) {
 	if p := (*r.t.peers.Load())[from.from]; p == nil || p.incarnation != from.incarnation || json.Unmarshal(payload[:end], &a) != nil {
 		return
 	}
+	r.t.controllers.Store(from.from, controllerEndpoint{a.Controller, from.incarnation})
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.heard[from.from] = a
@@ -213,6 +216,9 @@ func (r *redialer) announce(routes map[int32][]*server.RouteInfo) {
 	}
 	a := announcement{Server: r.server.ID(), Host: r.options.Cluster.Host, Port: strconv.Itoa(listening.Port), Peers: maps.Clone(r.addresses)}
 	a.Direct = r.t.o.Lines != NoLines && direct.Supported()
+	if url := r.t.controllerURL.Load(); url != nil {
+		a.Controller = *url
+	}
 	if host, port, err := net.SplitHostPort(r.t.o.Advertise); err == nil {
 		if a.Host = host; port != "0" { // NATS reads 0 as its own port, too
 			a.Port = port

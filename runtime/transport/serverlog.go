@@ -10,6 +10,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/transport/internal/direct"
 )
 
@@ -18,6 +19,8 @@ import (
 type serverLog struct {
 	t     *Transport
 	fatal chan string
+	// listens wakes ready: until the port is shared, the server greets Kafka's clients as nodes.
+	listens chan struct{}
 
 	mu   sync.Mutex
 	said map[string]time.Time
@@ -39,6 +42,7 @@ func (l *serverLog) ready(s *server.Server) error {
 			return errors.New(why)
 		case <-deadline:
 			return fmt.Errorf("the NATS server was not ready after %v", readyMax)
+		case <-l.listens:
 		case <-poll.C:
 		}
 	}
@@ -61,6 +65,9 @@ func (l *serverLog) warn(format string, v []any) {
 	text := fmt.Sprintf(format, v...)
 	if strings.Contains(text, `authentication error - User "`+direct.User+`"`) && l.t.o.Lines != NoLines {
 		return // see direct.Acceptor.Check
+	}
+	if strings.Contains(text, "Route Accept Error") && strings.Contains(text, "i/o timeout") {
+		return // see direct.TakeListener
 	}
 	if isRefusal(text) {
 		l.t.refuse(WrongKey, 0, "err", text)
@@ -100,6 +107,9 @@ func (l *serverLog) Fatalf(format string, v ...any) {
 
 // Noticef logs what matters to those who look for something.
 func (l *serverLog) Noticef(format string, v ...any) {
+	if strings.HasPrefix(format, "Listening for route connections") {
+		task.Notify(l.listens)
+	}
 	l.t.log.Debug("NATS server", "says", fmt.Sprintf(format, v...))
 }
 

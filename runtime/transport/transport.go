@@ -112,6 +112,9 @@ type Transport struct {
 	outOfBand  OutOfBand
 	delayed    [lanes]delayQueue
 
+	controllerURL atomic.Pointer[string] // see AnnounceController
+	controllers   sync.Map               // node to controllerEndpoint
+
 	peers atomic.Pointer[map[int32]*peer] // changed under mu, never in place
 
 	mu       sync.Mutex

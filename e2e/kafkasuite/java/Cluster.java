@@ -118,10 +118,9 @@ public final class Cluster implements ClusterInstance {
         return brokerBoundPorts().stream().map(port -> "localhost:" + port).collect(Collectors.joining(","));
     }
 
-    /** Fails at once, where a client would wait for its timeout. */
     @Override
     public String bootstrapControllers() {
-        throw new UnsupportedOperationException("a controller's port does not speak Kafka's protocol");
+        return controllerBoundPorts().stream().map(port -> "localhost:" + port).collect(Collectors.joining(","));
     }
 
     @Override

@@ -74,6 +74,7 @@ type member struct {
 // quorum turns KRaft's controller quorum into a cluster.
 func (t *translation) quorum(id int32, e endpoints) {
 	m, ok := t.member(id, e)
+	t.controllerListener(m)
 	if !ok {
 		return
 	}
@@ -83,7 +84,7 @@ func (t *translation) quorum(id int32, e endpoints) {
 		t.overridden("cluster", m.key)
 		return
 	case m.isBroker && m.self == 0 && len(m.voters) == 1 && !t.given("bootstrap") && !t.given("cluster") && !t.given("nats-url") && !t.awaitsBrokers(m):
-		t.note(m.key, "this node is the only voter, so it runs standalone and opens no controller port; to let brokers join, pass --bootstrap %s (SLUICE_BOOTSTRAP)", t.name(m, id))
+		t.note(m.key, "this node is the only voter, so it runs standalone and its controller port takes no nodes; to let brokers join, pass --bootstrap %s (SLUICE_BOOTSTRAP)", t.name(m, id))
 		return
 	}
 	t.bootstrap(m)

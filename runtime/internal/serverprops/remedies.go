@@ -23,7 +23,7 @@ func (t *translation) noteSoleVoter(m member) {
 	if m.key == votersKey {
 		name = t.name(m, m.voters[0].id)
 	}
-	t.Remedies.SoleVoter = "A sole voter that is also a broker may run standalone, without its controller port: restart it with SLUICE_BOOTSTRAP=" + name
+	t.Remedies.SoleVoter = "A sole voter that is also a broker may run standalone, and then takes no nodes: restart it with SLUICE_BOOTSTRAP=" + name
 }
 
 // noteWeakerListener is for a broker that falls back on the controller listener's protection.

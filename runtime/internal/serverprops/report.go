@@ -62,6 +62,8 @@ type Report struct {
 	ZooKeeper string
 	Discovery Discovery
 	Remedies  Remedies
+	// Controller is zero unless the node has that role.
+	Controller ControllerListener
 
 	referred []string // the variables that config providers have read
 }

@@ -2,8 +2,8 @@
 // port of the receiver's embedded server, without passing through a server's buffers.
 //
 // The server accepts the connection, does the TLS handshake of a route and sends INFO. The
-// sender answers CONNECT with the routes' password, at which the [Acceptor] takes the
-// connection over and says +OK. From then on the sender writes one PUB for each frame.
+// sender completes its CONNECT with the routes' password, at which the [Acceptor] takes
+// the connection over and says +OK. From then on the sender writes one PUB for each frame.
 package direct
 
 import (
@@ -97,6 +97,10 @@ func dial(ctx context.Context, address string, to Target) (*Sender, error) {
 }
 
 func (s *Sender) login(to Target) error {
+	// The verb tells a shared port that this is a node. The password waits until the server is known.
+	if _, err := io.WriteString(s.conn, "CONNECT "); err != nil {
+		return err
+	}
 	r := bufio.NewReaderSize(s.conn, bufferBytes)
 	line, err := r.ReadSlice('\n')
 	if err != nil {
@@ -109,7 +113,7 @@ func (s *Sender) login(to Target) error {
 		return errors.New("the listener at this address is not the peer")
 	}
 	connect, _ := json.Marshal(map[string]any{"user": User, "pass": to.Password, "verbose": true})
-	if _, err := fmt.Fprintf(s.conn, "CONNECT %s\r\n", connect); err != nil {
+	if _, err := fmt.Fprintf(s.conn, "%s\r\n", connect); err != nil {
 		return err
 	}
 	for {

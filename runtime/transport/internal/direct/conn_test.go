@@ -69,3 +69,9 @@ func TestTheServersPrivateFieldsAreFoundByNameAndType(t *testing.T) {
 		}
 	}
 }
+
+func TestCreateRouteWasCheckedForThisServer(t *testing.T) {
+	if !canCreateRoutes {
+		t.Error(`the NATS server of go.mod is another; see "Upgrading NATS or Raft" in CONTRIBUTING.md`)
+	}
+}
