@@ -27,7 +27,7 @@ const (
 	maxJVMs     = 32
 )
 
-// jvm runs one test at a time. It starts at its first test, and again after a failure.
+// jvm runs one test at a time. It starts at its first test, and again after a failure or a test of Streams.
 type jvm struct {
 	index     int
 	classPath string
@@ -54,8 +54,9 @@ func (j *jvm) run(test string) result {
 	}
 	var r result
 	r.outcome, r.reason, _ = strings.Cut(strings.TrimSpace(answer), " ")
-	if r.outcome == "fail" {
-		j.stop() // the test's clients may still run
+	// A failed test's clients may still run. Streams' classes keep their stopped cluster and closed clients in static fields.
+	if r.outcome == "fail" || isStreams(test) {
+		j.stop()
 	}
 	r.log = harness.LastLines(log, 2000)
 	return r
@@ -91,7 +92,7 @@ func (j *jvm) start(log string) error {
 	}
 	defer func() { _ = stdout.Close() }()
 	c := exec.Command("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx1g", "-Djava.io.tmpdir="+j.dir,
-		"-Dlog4j2.level=warn", "-Dsluice.binary="+harness.Binary(),
+		"-Dsluice.binary="+harness.Binary(),
 		"-Dsluice.ports.first="+strconv.Itoa(firstPort+j.index*portsPerJVM), "-Dsluice.ports.count="+strconv.Itoa(portsPerJVM),
 		"-cp", j.classPath, runnerClass)
 	c.Dir, c.Stdout, c.Stderr = j.dir, stdout, stderr

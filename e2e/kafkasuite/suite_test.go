@@ -73,11 +73,13 @@ func keepLog(t *testing.T, name string, r result) {
 // The names of Streams' tests begin with "streams.", so that -run can select them.
 func shortName(test string) string {
 	name := strings.Replace(test[strings.LastIndexByte(test, '.')+1:], "#", ".", 1)
-	if strings.HasPrefix(test, "org.apache.kafka.streams.") {
+	if isStreams(test) {
 		return "streams." + name
 	}
 	return name
 }
+
+func isStreams(test string) bool { return strings.HasPrefix(test, "org.apache.kafka.streams.") }
 
 // startPool returns a JVM for each test that may run at once.
 func startPool(t *testing.T, s suite) chan *jvm {

@@ -14,11 +14,9 @@ import sluice.suite.Cluster;
  * comes first on the class path, and has only the methods that EmbeddedKafkaCluster calls.
  */
 public final class KafkaClusterTestKit implements AutoCloseable {
-    private final ClusterConfig config;
-    private Cluster cluster;
+    private final Cluster cluster;
 
     private KafkaClusterTestKit(ClusterConfig config) {
-        this.config = config;
         cluster = new Cluster(config, Type.CO_KRAFT);
     }
 
@@ -58,11 +56,7 @@ public final class KafkaClusterTestKit implements AutoCloseable {
     public void format() {
     }
 
-    /** A test class keeps its kit in a static field, and starts it for each method that Runner runs. */
     public void startup() {
-        if (cluster.stopped()) {
-            cluster = new Cluster(config, Type.CO_KRAFT);
-        }
         cluster.start();
     }
 
