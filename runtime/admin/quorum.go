@@ -63,6 +63,3 @@ func (s *Server) quorum(ctx context.Context) (Quorum, error) {
 	}
 	return q, nil
 }
-
-// Quorum returns the state of the metadata quorum, as its leader sees it.
-func (c *Client) Quorum(ctx context.Context) (Quorum, error) { return get[Quorum](ctx, c, quorumPath) }

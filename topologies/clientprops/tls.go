@@ -177,3 +177,10 @@ func readCRLs(path string) (*trust.CRLs, error) {
 	}
 	return lists, nil
 }
+
+// NameProtocol has a client with TLS offer an application protocol (ALPN). Call it before the first dial.
+func (c *Client) NameProtocol(name string) {
+	if c.tls != nil {
+		c.tls.NextProtos = []string{name}
+	}
+}

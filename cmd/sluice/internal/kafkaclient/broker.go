@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/kafka/alpn"
 	"github.com/sluicehq/sluice/internal/security/kdcwait"
 	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/topologies/clientprops"
@@ -42,8 +43,10 @@ type BrokerFlags struct {
 	Waits bool
 	// Sync makes a producer wait for each record's acknowledgement before it sends the next.
 	Sync      bool
-	zooKeeper string   // where to look up servers
-	groups    []string // see ForGroups
+	zooKeeper string // where to look up servers
+	// controllers replace servers; see WithControllers.
+	controllers string
+	groups      []string // see ForGroups
 }
 
 // WithBroker gives cmd the flags --bootstrap-server and --command-config.
@@ -102,6 +105,9 @@ func (f *BrokerFlags) settings(cmd *cobra.Command, side clientprops.Side) ([]cli
 	if cmd.Flags().Changed("bootstrap-server") {
 		settings = append(settings, servers)
 	}
+	if f.controllers != "" {
+		settings = append(settings, clientprops.Setting{Name: "bootstrap.servers", Value: f.controllers})
+	}
 	for _, x := range f.Extra {
 		name, value, ok := strings.Cut(x, "=")
 		if !ok {
@@ -129,12 +135,15 @@ func (f *BrokerFlags) Read(cmd *cobra.Command, side clientprops.Side) (*clientpr
 		remarks = append(remarks, more...)
 	}
 	c, err := clientprops.Read(side, settings)
-	if err == nil && f.zooKeeper != "" && !cmd.Flags().Changed("bootstrap-server") {
+	if err == nil && f.zooKeeper != "" && f.controllers == "" && !cmd.Flags().Changed("bootstrap-server") {
 		server, failed := f.findInZooKeeper(cmd, c)
 		if failed != nil {
 			return nil, failed
 		}
 		c, err = clientprops.Read(side, append(settings, clientprops.Setting{Name: "bootstrap.servers", Value: server}))
+	}
+	if err == nil && f.controllers != "" {
+		c.NameProtocol(alpn.Client)
 	}
 	if err == nil {
 		c.Options, err = withFailover(c.Options)

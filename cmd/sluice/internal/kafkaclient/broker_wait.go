@@ -37,15 +37,6 @@ func apiTimeout(c *clientprops.Client) time.Duration {
 	return max(request, kafkaTimeout)
 }
 
-// APITimeout is apiTimeout for a tool that makes no Kafka client.
-func (f *BrokerFlags) APITimeout(cmd *cobra.Command) (time.Duration, error) {
-	c, err := f.readAdmin(cmd)
-	if err != nil {
-		return 0, err
-	}
-	return apiTimeout(c), nil
-}
-
 // blockTimeout is how long Kafka's producer waits for metadata.
 func blockTimeout(c *clientprops.Client) time.Duration {
 	if limit, ok := c.Span("max.block.ms"); ok {

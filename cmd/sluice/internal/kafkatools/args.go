@@ -36,7 +36,7 @@ var obsolete = []string{"new-consumer", "new-producer", "force"}
 
 // remedies are for the flags of Kafka's tools that these lack.
 var remedies = map[string]string{
-	"bootstrap-controller":  "controllers have no endpoint for Kafka's tools; pass --bootstrap-server with a broker's address, or check a controller with sluice health",
+	"bootstrap-controller":  "a controller does not serve this tool; pass --bootstrap-server with a broker's address",
 	"zookeeper":             "pass --bootstrap-server with a broker's address",
 	"authorizer-properties": "ACLs are not in ZooKeeper; pass --bootstrap-server with a broker's address",
 	"authorizer":            "pass --bootstrap-server with a broker's address",
@@ -57,6 +57,7 @@ const otherTools = "Kafka's Java tools work with sluice, and are in the image ap
 var rareFlags = []string{
 	"partition-size-limit-per-response", "message-send-max-retries", "max-memory-bytes", "max-partition-memory-bytes", "metadata-expiry-ms",
 	"request-timeout-ms", "retry-backoff-ms", "socket-buffer-size", "sync", "skip-message-on-error", "enable-systest-events",
+	"bootstrap-controller",
 }
 
 // Rewrite turns the arguments of one of Kafka's tools into a form that pflag reads. As in

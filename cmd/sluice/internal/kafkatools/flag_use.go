@@ -60,16 +60,18 @@ var flagUses = map[string][]flagUse{
 		{"--reset-offsets !--topic", "all-topics"},
 	},
 	"kafka-configs": {
-		{"", brokerFlags + `describe alter entity-type entity-name entity-default topic group broker client user ip
+		{"!--bootstrap-controller", "bootstrap-server"},
+		{"", `command-config bootstrap-controller describe alter entity-type entity-name entity-default topic group broker client user ip
 			broker-defaults client-defaults user-defaults ip-defaults`},
-		{"!--bootstrap-server", "zookeeper"},
+		{"!--bootstrap-server !--bootstrap-controller", "zookeeper"},
 		{"--describe", "all"},
 		{"--alter", "add-config add-config-file delete-config"},
 	},
 	"kafka-get-offsets":         {{"", brokerFlags + "topic partitions time topic-partitions exclude-internal-topics"}},
 	"kafka-broker-api-versions": {{"", brokerFlags}},
 	"kafka-acls": {
-		{"", brokerFlags + "add remove list force topic transactional-id allow-principal deny-principal principal"},
+		{"!--bootstrap-controller", "bootstrap-server"},
+		{"", "command-config bootstrap-controller add remove list force topic transactional-id allow-principal deny-principal principal"},
 		{"--topic|--group|--cluster|--transactional-id|--delegation-token|--user-principal", "resource-pattern-type"},
 		{"--allow-principal|--deny-principal", "operation"},
 		{"--allow-principal", "allow-host producer consumer idempotent"},
@@ -90,7 +92,7 @@ var flagUses = map[string][]flagUse{
 	"kafka-cluster": {
 		{"", "command-config bootstrap-controller"},
 		{"!--bootstrap-controller", "bootstrap-server"},
-		{"list-endpoints", "include-fenced-brokers"},
+		{"list-endpoints !--bootstrap-controller", "include-fenced-brokers"},
 	},
 	"kafka-metadata-quorum": {
 		{"", "command-config bootstrap-controller status replication human-readable"},

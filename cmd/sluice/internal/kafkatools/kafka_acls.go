@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/acls"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
@@ -20,6 +20,7 @@ import (
 func newKafkaACLs() *cobra.Command {
 	cmd, broker := kafkaCommand("kafka-acls", "Add, remove and list ACLs, like kafka-acls.sh", `  sluice kafka-acls --add --allow-principal User:alice --consumer --topic orders --group billing
   sluice kafka-acls --list --topic orders --resource-pattern-type match`)
+	broker.WithControllers(cmd)
 	flags := withACLFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		action, err := oneAction(cmd, "list", "add", "remove")
@@ -35,7 +36,7 @@ func newKafkaACLs() *cobra.Command {
 				return err
 			}
 		}
-		return broker.Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
+		return broker.Sent(cmd, func(ctx context.Context, cl kmsg.Requestor) error {
 			switch action {
 			case "add":
 				return addACLs(ctx, cl, cmd.OutOrStdout(), rules)
@@ -49,7 +50,7 @@ func newKafkaACLs() *cobra.Command {
 	return cmd
 }
 
-func addACLs(ctx context.Context, cl *kgo.Client, w io.Writer, rules []acls.Rule) error {
+func addACLs(ctx context.Context, cl kmsg.Requestor, w io.Writer, rules []acls.Rule) error {
 	var errs []error
 	err := acls.Create(ctx, cl, rules, func(_ acls.Rule, refused error) { errs = append(errs, refused) })
 	if len(errs) > 0 { // until the broker has answered, the request may be repeated
@@ -58,7 +59,7 @@ func addACLs(ctx context.Context, cl *kgo.Client, w io.Writer, rules []acls.Rule
 	return errors.Join(append(errs, err)...)
 }
 
-func listACLs(ctx context.Context, cl *kgo.Client, w io.Writer, filters []acls.Rule, principals []string) error {
+func listACLs(ctx context.Context, cl kmsg.Requestor, w io.Writer, filters []acls.Rule, principals []string) error {
 	rules, err := acls.Describe(ctx, cl, filters)
 	if err != nil {
 		return err

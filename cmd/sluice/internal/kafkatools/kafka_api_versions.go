@@ -1,11 +1,13 @@
 package kafkatools
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -13,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
 	"github.com/sluicehq/sluice/internal/text/terminal"
 )
 
@@ -45,7 +48,7 @@ func printAPIVersions(ctx context.Context, c *kadm.Client, w io.Writer) error {
 			continue
 		}
 		answered = answered || v.Err == nil
-		if _, err := io.WriteString(w, formatAPIVersions(b, v)); err != nil {
+		if _, err := io.WriteString(w, formatAPIVersions(b, v.Raw(), v.Err)); err != nil {
 			return err
 		}
 	}
@@ -55,17 +58,30 @@ func printAPIVersions(ctx context.Context, c *kadm.Client, w io.Writer) error {
 	return nil
 }
 
-func formatAPIVersions(b kadm.BrokerDetail, v kadm.BrokerApiVersions) string {
+func printControllerVersions(ctx context.Context, c *kafkaclient.Controllers, w io.Writer) error {
+	for _, n := range c.Cluster.Brokers {
+		response, failure := c.RequestOf(ctx, n.NodeID, &kmsg.ApiVersionsRequest{ClientSoftwareName: "sluice", ClientSoftwareVersion: "tool", NodeID: -1})
+		versions, _ := response.(*kmsg.ApiVersionsResponse)
+		if _, err := io.WriteString(w, formatAPIVersions(kadm.BrokerDetail{NodeID: n.NodeID, Host: n.Host, Port: n.Port, Rack: n.Rack}, versions, failure)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func formatAPIVersions(b kadm.BrokerDetail, v *kmsg.ApiVersionsResponse, failure error) string {
 	rack := "null"
 	if b.Rack != nil {
 		rack = *b.Rack
 	}
 	head := terminal.Escape(fmt.Sprintf("%s (id: %d rack: %s isFenced: false)", net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), b.NodeID, rack))
-	if v.Err != nil {
-		return fmt.Sprintf("%s -> ERROR: %s\n", head, terminal.Escape(v.Err.Error()))
+	if failure != nil {
+		return fmt.Sprintf("%s -> ERROR: %s\n", head, terminal.Escape(failure.Error()))
 	}
 	var lines []string
-	v.EachKeySorted(func(key, oldest, newest int16) {
+	byKey := func(a, b kmsg.ApiVersionsResponseApiKey) int { return cmp.Compare(a.ApiKey, b.ApiKey) }
+	for _, api := range slices.SortedFunc(slices.Values(v.ApiKeys), byKey) {
+		key, oldest, newest := api.ApiKey, api.MinVersion, api.MaxVersion
 		span := fmt.Sprintf("%d to %d", oldest, newest)
 		if oldest == newest {
 			span = fmt.Sprint(newest)
@@ -75,6 +91,6 @@ func formatAPIVersions(b kadm.BrokerDetail, v kadm.BrokerApiVersions) string {
 			usable = min(usable, request.MaxVersion())
 		}
 		lines = append(lines, fmt.Sprintf("\t%s(%d): %s [usable: %d]", kmsg.NameForKey(key), key, span, usable))
-	})
+	}
 	return fmt.Sprintf("%s -> (\n%s\n)\n", head, strings.Join(lines, ",\n"))
 }

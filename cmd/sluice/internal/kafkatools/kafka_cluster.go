@@ -24,26 +24,19 @@ func newKafkaCluster() *cobra.Command {
 		`  sluice kafka-cluster cluster-id --bootstrap-server localhost:9092
   sluice kafka-cluster list-endpoints -b localhost:9092 --include-fenced-brokers`)
 	fenced := cmd.Flags().Bool("include-fenced-brokers", false, "with list-endpoints: also the brokers that are down")
-	controller := withController(cmd)
+	broker.WithControllers(cmd)
 	withShorthands(cmd, map[string]string{"bootstrap-server": "b", "bootstrap-controller": "C", "command-config": "c"})
 	withActions(cmd, "cluster-id", "list-endpoints", "api-versions")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if *controller != "" {
-			if args[0] != "cluster-id" {
-				return &cli.UsageError{Err: fmt.Errorf("kafka-cluster %s: pass --bootstrap-server with a broker's address", args[0])}
-			}
-			state, err := askController(cmd, broker, *controller)
-			if err == nil {
-				_, err = fmt.Fprintln(cmd.OutOrStdout(), "Cluster ID:", state.ClusterID)
-			}
-			return err
-		}
-		return broker.Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
+		return broker.Sent(cmd, func(ctx context.Context, cl kmsg.Requestor) error {
 			switch args[0] {
 			case "list-endpoints":
 				return printEndpoints(ctx, cl, cmd.OutOrStdout(), *fenced)
 			case "api-versions":
-				return printAPIVersions(ctx, kadm.NewClient(cl), cmd.OutOrStdout())
+				if controllers, ok := cl.(*kafkaclient.Controllers); ok {
+					return printControllerVersions(ctx, controllers, cmd.OutOrStdout())
+				}
+				return printAPIVersions(ctx, kadm.NewClient(cl.(*kgo.Client)), cmd.OutOrStdout())
 			}
 			id, err := clusterID(ctx, cl)
 			if err == nil {
@@ -74,14 +67,17 @@ func withActions(cmd *cobra.Command, actions ...string) {
 }
 
 // clusterMetadata asks for the brokers and no topic, past franz-go's cache.
-func clusterMetadata(ctx context.Context, cl *kgo.Client) (*kmsg.MetadataResponse, error) {
+func clusterMetadata(ctx context.Context, cl kmsg.Requestor) (*kmsg.MetadataResponse, error) {
 	request := kmsg.NewPtrMetadataRequest()
 	request.Topics = []kmsg.MetadataRequestTopic{}
 	response, err := request.RequestWith(ctx, cl)
 	return response, kafkaclient.Refusal("describe the cluster", err, "")
 }
 
-func clusterID(ctx context.Context, cl *kgo.Client) (string, error) {
+func clusterID(ctx context.Context, cl kmsg.Requestor) (string, error) {
+	if controllers, ok := cl.(*kafkaclient.Controllers); ok {
+		return terminal.Escape(controllers.Cluster.ClusterID), nil
+	}
 	metadata, err := clusterMetadata(ctx, cl)
 	if err != nil {
 		return "", err
@@ -92,7 +88,11 @@ func clusterID(ctx context.Context, cl *kgo.Client) (string, error) {
 	return terminal.Escape(*metadata.ClusterID), nil
 }
 
-func printEndpoints(ctx context.Context, cl *kgo.Client, w io.Writer, fenced bool) error {
+func printEndpoints(ctx context.Context, cl kmsg.Requestor, w io.Writer, fenced bool) error {
+	if controllers, ok := cl.(*kafkaclient.Controllers); ok {
+		_, err := io.WriteString(w, formatControllers(controllers.Cluster.Brokers))
+		return err
+	}
 	request := kmsg.NewPtrDescribeClusterRequest()
 	request.IncludeFencedBrokers = fenced
 	response, err := request.RequestWith(ctx, cl)
@@ -121,6 +121,22 @@ func formatEndpoints(brokers []kmsg.DescribeClusterResponseBroker) string {
 			state = "fenced"
 		}
 		text += row(b.NodeID, b.Host, b.Port, cmp.Or(nullable.OrEmpty(b.Rack), "null"), state, "broker")
+	}
+	return text
+}
+
+// formatControllers is formatEndpoints without the states, which only brokers have.
+func formatControllers(nodes []kmsg.DescribeClusterResponseBroker) string {
+	hostWidth := 0
+	for _, n := range nodes {
+		hostWidth = max(hostWidth, len(n.Host))
+	}
+	row := func(id, host, port, rack, kind any) string {
+		return terminal.Escape(fmt.Sprintf("%-10v %-*v %-10v %-10v %-15v", id, hostWidth, host, port, rack, kind)) + "\n"
+	}
+	text := row("ID", "HOST", "PORT", "RACK", "ENDPOINT_TYPE")
+	for _, n := range nodes {
+		text += row(n.NodeID, n.Host, n.Port, cmp.Or(nullable.OrEmpty(n.Rack), "null"), "controller")
 	}
 	return text
 }

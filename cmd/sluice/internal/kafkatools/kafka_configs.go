@@ -27,6 +27,7 @@ func newKafkaConfigs() *cobra.Command {
 	cmd, broker := kafkaCommand("kafka-configs", "Describe and alter configs, quotas and SCRAM credentials, like kafka-configs.sh", `  sluice kafka-configs --bootstrap-server localhost:9092 --entity-type topics --describe
   sluice kafka-configs --topic orders --alter --add-config cleanup.policy=[compact,delete]`)
 	broker.WithZooKeeper(cmd)
+	broker.WithControllers(cmd)
 	f := cmd.Flags()
 	f.Bool("describe", false, "show configs or quotas")
 	f.Bool("alter", false, "change configs or quotas")
@@ -61,10 +62,13 @@ func newKafkaConfigs() *cobra.Command {
 		if beforeStart {
 			broker.SetDefault("default.api.timeout.ms", "5000")
 		}
-		err = broker.Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
-			k := configs{cl: cl, kind: of.types[0], out: cmd.OutOrStdout()}
+		err = broker.Sent(cmd, func(ctx context.Context, to kmsg.Requestor) error {
+			cl, isBroker := to.(*kgo.Client)
+			k := configs{cl: to, kind: of.types[0], out: cmd.OutOrStdout()}
 			_, quotas := quotaTypes[k.kind]
 			switch {
+			case quotas && !isBroker: // as with Kafka's tool
+				return fmt.Errorf("quotas and credentials: %w", kafkaclient.ErrNeedsBroker)
 			case action == "describe" && quotas:
 				if err := describeQuotas(ctx, kadm.NewClient(cl), k.out, of); err != nil || !of.areUsers() {
 					return err
@@ -137,7 +141,7 @@ func splitConfigs(s string) (out []string) {
 
 // configs asks about one kind of entity.
 type configs struct {
-	cl   *kgo.Client
+	cl   kmsg.Requestor
 	kind string
 	out  io.Writer
 }
@@ -162,7 +166,11 @@ func (k configs) own(name string) kmsg.ConfigSource {
 
 // everyone is all entities of the kind.
 func (k configs) everyone(ctx context.Context) (names []string, err error) {
-	c := kadm.NewClient(k.cl)
+	cl, isBroker := k.cl.(*kgo.Client)
+	if !isBroker {
+		return nil, fmt.Errorf("list %s: %w, or name one with --entity-name", k.kind, kafkaclient.ErrNeedsBroker)
+	}
+	c := kadm.NewClient(cl)
 	switch k.kind {
 	case "topics":
 		found, err := c.ListTopicsWithInternal(ctx)

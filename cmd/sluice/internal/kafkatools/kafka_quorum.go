@@ -14,7 +14,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
@@ -29,7 +28,7 @@ func newKafkaMetadataQuorum() *cobra.Command {
 	cmd.Flags().Bool("status", false, "show the leader, the voters and the observers")
 	cmd.Flags().Bool("replication", false, "show the offset and lag of each node")
 	relative := cmd.Flags().Bool("human-readable", false, "with --replication: show ages instead of timestamps")
-	controller := withController(cmd)
+	broker.WithControllers(cmd)
 	withActions(cmd, "describe")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		report, err := oneAction(cmd, "status", "replication")
@@ -39,22 +38,7 @@ func newKafkaMetadataQuorum() *cobra.Command {
 		if report == "status" && *relative {
 			return &cli.UsageError{Err: errors.New("kafka-metadata-quorum: --human-readable needs --replication")}
 		}
-		show := func(q quorum, clusterID string) error {
-			text := q.status(clusterID)
-			if report == "replication" {
-				text = q.replication(*relative)
-			}
-			_, err := io.WriteString(cmd.OutOrStdout(), text)
-			return err
-		}
-		if *controller != "" {
-			state, err := askController(cmd, broker, *controller)
-			if err != nil {
-				return err
-			}
-			return show(quorumFromAdmin(state), state.ClusterID)
-		}
-		return broker.Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
+		return broker.Sent(cmd, func(ctx context.Context, cl kmsg.Requestor) error {
 			q, err := describeQuorum(ctx, cl)
 			if err != nil {
 				return err
@@ -63,7 +47,12 @@ func newKafkaMetadataQuorum() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return show(q, id)
+			text := q.status(id)
+			if report == "replication" {
+				text = q.replication(*relative)
+			}
+			_, err = io.WriteString(cmd.OutOrStdout(), text)
+			return err
 		})
 	}
 	return cmd
@@ -78,7 +67,7 @@ type quorum struct {
 	nodes  []kmsg.DescribeQuorumResponseNode
 }
 
-func describeQuorum(ctx context.Context, cl *kgo.Client) (quorum, error) {
+func describeQuorum(ctx context.Context, cl kmsg.Requestor) (quorum, error) {
 	request := kmsg.NewPtrDescribeQuorumRequest()
 	request.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}
 	response, err := request.RequestWith(kafkaclient.ViaAnyBroker(ctx), cl)
