@@ -166,7 +166,7 @@ func TestAControllerListenerHasItsTLSLoginAndACLs(t *testing.T) {
 
 func TestAnOpenControllerListenerBesideALoginServesOnlyHealthChecks(t *testing.T) {
 	if runtime.GOOS != "linux" {
-		t.Skip("the node finds a client's user in /proc")
+		t.Skip("only Linux tells the user of a connection")
 	}
 	_, addresses := startControllers(t, 1, plainLogins+"listener.security.protocol.map=CLIENTS:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT\n")
 	at := endpointAt(t, addresses[0])

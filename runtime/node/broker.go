@@ -54,6 +54,8 @@ type kafkaService struct {
 	schemas  *schemaService
 	standbys *standby.Standbys
 	peers    *peerhttp.Network // shares the tunnel of agentAccess
+	// controllers is kafka.Options.Controllers; Open sets it.
+	controllers func(node int32) string
 	// agentAccess is set before the node has a broker, and not used without one.
 	agentAccess *agentAccess
 	// served is nil before Serve, and where the node serves no topics.
@@ -290,7 +292,7 @@ func (ks *kafkaService) serverOptions(b *broker.Broker, o kafka.Options) kafka.O
 		o.AutoCreateFactor = c.Factor()
 	}
 	o.Quotas, o.Authorizer, o.Audit = ks.quotas, ks.security.authorizer, ks.security.audit
-	o.Certificates = ks.security.certs
+	o.Certificates, o.Controllers = ks.security.certs, ks.controllers
 	if met := ks.cluster.meeting; met != nil {
 		o.Peers = met.transport
 	}

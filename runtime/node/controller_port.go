@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
+	"os"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/runtime/internal/peeruid"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 	"github.com/sluicehq/sluice/runtime/internal/sharedport"
 	"github.com/sluicehq/sluice/runtime/kafka"
@@ -129,7 +131,6 @@ func (p *controllerPort) start(ks *kafkaService) error {
 func (p *controllerPort) startServer(ks *kafkaService) (err error) {
 	b := p.cluster.Broker()
 	o := ks.serverOptions(b, kafka.Options{Listener: p.listener.Name, Role: kafka.ControllerRole, TLS: p.tls, Tokens: ks.tokens.current.Load()})
-	o.Controllers = p.urlOf
 	if p.healthChecks {
 		o.Role = kafka.QuorumRole
 		o.Controllers = func(node int32) string { // the others may be on other machines
@@ -182,7 +183,7 @@ func (p *controllerPort) admit(ctx context.Context, conn net.Conn, secure bool) 
 		kafka.TurnAwayTLS(conn)
 		return
 	}
-	healthCheck := p.healthChecks && sharedport.FromOwner(conn)
+	healthCheck := p.healthChecks && fromOwnUser(conn)
 	var why string
 	switch {
 	case p.refusal != "" && !healthCheck:
@@ -200,6 +201,12 @@ func (p *controllerPort) admit(ctx context.Context, conn net.Conn, secure bool) 
 	default:
 		kafka.TurnAway(conn, why)
 	}
+}
+
+// fromOwnUser reports whether conn comes from this machine, and from a user who may use the admin socket.
+func fromOwnUser(conn net.Conn) bool {
+	uid, err := peeruid.Of(conn)
+	return err == nil && (uid == 0 || int(uid) == os.Geteuid())
 }
 
 // awaitService returns "" once the node can serve, or what it still lacks after controllerWait.

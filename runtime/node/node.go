@@ -170,7 +170,7 @@ func Open(o Options) (*Node, error) {
 		return abort(err)
 	}
 	n := assemble(env, cluster, sec, kafka, slowDisk)
-	n.controller = port
+	n.controller, kafka.controllers = port, port.urlOf
 	if sec.audit, err = openAudit(o, env.tree); err != nil {
 		return abort(err)
 	}

@@ -6,7 +6,6 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"runtime"
 	"testing"
 
 	"github.com/sluicehq/sluice/e2e/tier"
@@ -91,23 +90,5 @@ func TestANodeThatWaitsForItsGreetingGetsIt(t *testing.T) {
 	got := <-arrivals
 	if _ = got.conn.Close(); got.who != node {
 		t.Errorf("a silent connection is taken for %d", got.who)
-	}
-}
-
-func TestOnlyAnOpenSocketHasAnOwner(t *testing.T) {
-	if runtime.GOOS != "linux" {
-		t.Skip("it needs /proc")
-	}
-	conn, arrivals := connect(t)
-	if _, err := conn.Write([]byte{0}); err != nil {
-		t.Fatal(err)
-	}
-	got := <-arrivals
-	defer func() { _ = got.conn.Close() }()
-	if !FromOwner(got.conn) {
-		t.Error("this process is not its own user's")
-	}
-	if _ = conn.Close(); FromOwner(got.conn) {
-		t.Error("a closed socket passes for root's")
 	}
 }
