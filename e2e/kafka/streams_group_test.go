@@ -38,7 +38,7 @@ type wordCount struct {
 // and nodes are killed while it counts.
 func TestAStreamsGroupCountsExactlyOnceUnderKills(t *testing.T) {
 	tier.Full(t)
-	w := newWordCount(t)
+	w := newWordCount(t, 3)
 	classic := w.startInstance(0, "classic")
 	w.during(func() {})
 	harness.Must(t, classic.Process.Kill())
@@ -70,17 +70,49 @@ func TestAStreamsGroupCountsExactlyOnceUnderKills(t *testing.T) {
 	w.checkResetAndDeletion()
 }
 
-func newWordCount(t *testing.T) *wordCount {
+// The application is never restarted, and must go on counting while a node is down.
+func TestStreamsCountsExactlyOnceWhileEachNodeIsKilled(t *testing.T) {
+	tier.Full(t)
+	for _, replicas := range []int{3, 2} {
+		t.Run(fmt.Sprint(replicas, " replicas"), func(t *testing.T) { countWhileEachNodeIsKilled(t, replicas) })
+	}
+}
+
+func countWhileEachNodeIsKilled(t *testing.T, replicas int) {
+	w := newWordCount(t, int16(replicas))
+	config := w.Properties("words.properties", map[string]string{"bootstrap.servers": w.Addr, "replication.factor": fmt.Sprint(replicas)})
+	w.App("tools", javaSource("Words.java"), config, filepath.Join(w.Dir, "state"))
+	awaitInSync := func() {
+		for _, topic := range []string{"lines", "words-words-repartition", "words-words-changelog", "counts"} {
+			w.cluster.AwaitInSync(topic, wordPartitions, replicas)
+		}
+	}
+	w.during(func() {})
+	w.during(awaitInSync)
+	for _, node := range w.cluster.Others() {
+		w.during(func() {
+			time.Sleep(time.Second) // so that the kill meets open transactions
+			node.Kill()
+		})
+		w.during(func() {}) // lines that are written after the kill
+		w.during(func() {
+			node.Start()
+			awaitInSync()
+		})
+	}
+}
+
+func newWordCount(t *testing.T, replicas int16) *wordCount {
 	jars := peers.Home(t, "kafka-streams")
 	c := harness.NewCluster(t, harness.ClusterSettings{})
-	c.Create("lines", wordPartitions, 3)
-	c.Create("counts", wordPartitions, 3)
+	c.Create("lines", wordPartitions, replicas)
+	c.Create("counts", wordPartitions, replicas)
 	j := &harness.Java{T: t, Jars: jars, Served: harness.Served{Addr: strings.Join(c.Seeds(), ","), Dir: c.Dir}}
 	return &wordCount{j, c, client(j, j.Addr, kgo.DefaultProduceTopic("lines"), kgo.ConsumeTopics("counts")), map[string]int{}, map[string]int{}}
 }
 
 func (w *wordCount) startInstance(n int, protocol string) *exec.Cmd {
-	return w.App("tools", filepath.Join(harness.Root, "e2e", "java", "Words.java"), w.Addr, filepath.Join(w.Dir, fmt.Sprint("state", n)), protocol, harness.FreeAddr(w.T))
+	return w.App("tools", javaSource("Words.java"), w.Addr, filepath.Join(w.Dir, fmt.Sprint("state", n)), protocol, harness.FreeAddr(w.T))
 }
 
 // during feeds lines while fn runs, and then wants exactly their counts.
