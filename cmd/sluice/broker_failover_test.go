@@ -14,8 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/kafka/kafkatag"
 )
 
 // hungBroker returns an address that accepts connections and never answers.
@@ -57,6 +59,35 @@ func TestCommandsSkipAHungBootstrapServer(t *testing.T) {
 		"kafka-topics --list":              "orders",
 		"kafka-get-offsets --topic orders": "orders:0:0",
 	})
+}
+
+func TestCommandsSkipABootstrapServerThatIsCutOff(t *testing.T) {
+	cutOff, healthy := kfake.MustCluster(kfake.NumBrokers(1)), kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
+	defer cutOff.Close()
+	defer healthy.Close()
+	cutOff.ControlKey(int16(kmsg.Metadata), func(q kmsg.Request) (kmsg.Response, error, bool) {
+		cutOff.KeepControl()
+		answer := q.ResponseKind().(*kmsg.MetadataResponse)
+		answer.UnknownTags.Set(kafkatag.Isolated, nil)
+		return answer, nil, true
+	})
+	first := cutOff.ListenAddrs()[0]
+	var out, errs bytes.Buffer
+	code := run([]string{"kafka-topics", "--list", "--bootstrap-server", first + "," + healthy.ListenAddrs()[0]}, &out, &errs)
+	if want := "warning: skipping " + first + " (it is cut off from its cluster)\n"; code != 0 || out.String() != "orders\n" || errs.String() != want {
+		t.Errorf("exit %d, printed %q and %q", code, &out, &errs)
+	}
+}
+
+func TestEachBootstrapServerIsNamedWhenAllAreDown(t *testing.T) {
+	c := kfake.MustCluster(kfake.NumBrokers(2))
+	servers := c.ListenAddrs()
+	c.Close()
+	var out, errs bytes.Buffer
+	code := run([]string{"topic", "list", "--bootstrap-server", strings.Join(servers, ",")}, &out, &errs)
+	if want := servers[0] + " (connection refused), " + servers[1] + " (connection refused)"; code != cli.ExitUnreachable || !strings.Contains(errs.String(), want) {
+		t.Errorf("exit %d, printed %q; want %q", code, &errs, want)
+	}
 }
 
 // The metadata names a hung broker as the controller throughout, and as a leader until

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/kafka/kafkatag"
 	"github.com/sluicehq/sluice/internal/task"
 )
 
@@ -38,6 +39,11 @@ func (r *request) redirect(resp kmsg.Response) {
 	switch resp := resp.(type) {
 	case *kmsg.MetadataResponse:
 		failed = r.isolated() && redirectMetadata(resp, redirector.keepsClients())
+		if req, ok := r.body.(*kmsg.MetadataRequest); ok && r.isolated() {
+			if _, asked := kafkatag.Find(&req.UnknownTags, kafkatag.Isolated); asked {
+				resp.UnknownTags.Set(kafkatag.Isolated, nil)
+			}
+		}
 	case *kmsg.FindCoordinatorResponse:
 		failed = slices.ContainsFunc(resp.Coordinators, func(c kmsg.FindCoordinatorResponseCoordinator) bool { return c.ErrorCode != 0 })
 	case *kmsg.InitProducerIDResponse:

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/kafka/kafkatag"
 )
 
 // servesFrom creates a topic and commits a transaction to all its partitions, with a client that knows only node n.
@@ -59,6 +60,11 @@ func TestAnIsolatedNodeSendsItsClientsToTheOthers(t *testing.T) {
 	metadata := on[*kmsg.MetadataResponse](c.at(2), 12, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("orders")}}})
 	if metadata.ControllerID == 2 || metadata.Topics[0].ErrorCode != kerr.LeaderNotAvailable.Code {
 		t.Errorf("got %+v, want another controller, and LEADER_NOT_AVAILABLE for a topic that it does not know", metadata)
+	}
+	asking := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("orders")}}}
+	asking.UnknownTags.Set(kafkatag.Isolated, nil)
+	if _, told := kafkatag.Find(&on[*kmsg.MetadataResponse](c.at(2), 12, asking).UnknownTags, kafkatag.Isolated); !told || metadata.UnknownTags.Len() > 0 {
+		t.Error("want the tag of an isolated node for a client that asks, and for no other")
 	}
 	on[*kmsg.InitProducerIDResponse](c.at(2), 4, kmsg.NewPtrInitProducerIDRequest())
 	c.eventually("it closes those connections", func() bool { return c.servers[2].Figures().Connections == 0 })

@@ -146,7 +146,7 @@ func (f *BrokerFlags) Read(cmd *cobra.Command, side clientprops.Side) (*clientpr
 		c.NameProtocol(alpn.Client)
 	}
 	if err == nil {
-		c.Options, err = withFailover(c.Options)
+		c.Options, err = withFailover(append(c.Options, warnOfSkips(cmd)))
 	}
 	if err != nil {
 		return nil, &cli.ExitError{Code: cli.ExitConfig, Err: err}
@@ -192,8 +192,11 @@ func connectError(ctx context.Context, servers []string, limit time.Duration, er
 		return &cli.ExitError{Code: cli.ExitUnreachable, Err: fmt.Errorf("cannot connect to Kafka at %s: %w\nclient properties come from --command-config FILE",
 			strings.Join(servers, ","), clientprops.Explain(err))}
 	}
-	return &cli.ExitError{Code: cli.ExitUnreachable, Err: fmt.Errorf("no Kafka broker answers at %s (%w); check --bootstrap-server, or start one: sluice serve",
-		strings.Join(servers, ","), lastOf(err, limit))}
+	where := fmt.Errorf("%s (%w)", strings.Join(servers, ","), lastOf(err, limit))
+	if all, ok := errors.AsType[*seedErrors](err); ok {
+		where = errors.New(all.each())
+	}
+	return &cli.ExitError{Code: cli.ExitUnreachable, Err: fmt.Errorf("no Kafka broker answers at %w; check --bootstrap-server, or start one: sluice serve", where)}
 }
 
 // lastOf is the innermost reason, which is what a person needs.

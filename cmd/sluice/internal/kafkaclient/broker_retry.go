@@ -3,57 +3,13 @@ package kafkaclient
 import (
 	"context"
 	"errors"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/kafka/coordwait"
-	"github.com/sluicehq/sluice/internal/security/kdcwait"
 )
-
-// pingSeeds asks all bootstrap servers at once, and leaves cl with those that answer.
-// servers are cl's seeds, in their order.
-func pingSeeds(ctx context.Context, servers []string, cl *kgo.Client) error {
-	seeds := cl.SeedBrokers()
-	if len(seeds) < 2 || len(seeds) != len(servers) {
-		return kdcwait.Explain(cl, cl.Ping(ctx))
-	}
-	asking, cancel := context.WithCancel(ctx)
-	defer cancel()
-	errs := make([]error, len(seeds))
-	var all sync.WaitGroup
-	for i, seed := range seeds {
-		all.Go(func() {
-			q := kmsg.NewPtrMetadataRequest()
-			q.Topics = []kmsg.MetadataRequestTopic{}
-			if _, errs[i] = seed.Request(asking, q); errs[i] == nil {
-				time.AfterFunc(seedGrace, cancel)
-			}
-		})
-	}
-	all.Wait()
-	var good []string
-	for i, err := range errs {
-		if errs[i] = kdcwait.Explain(cl, err); err == nil {
-			good = append(good, servers[i])
-		}
-	}
-	if len(good) == 0 {
-		// A refused login says more than a server that is down.
-		return errs[max(0, slices.IndexFunc(errs, func(err error) bool { return !mayBeStarting(err) }))]
-	}
-	if len(good) < len(servers) {
-		if err := cl.UpdateSeedBrokers(good...); err != nil {
-			return err
-		}
-	}
-	return cl.Ping(ctx)
-}
 
 const relistEvery = 250 * time.Millisecond
 
