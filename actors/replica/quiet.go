@@ -16,6 +16,7 @@ import (
 // quiescence decides when the member needs no ticks, and who campaigns when there are none. Invariants:
 //
 //   - A leader falls quiet only when all is committed and applied, and every member that can be reached has it.
+//     Those must be a majority: without ticks it would never step down.
 //   - A follower falls quiet only at its leader's word and with the same log, or when it is stranded.
 //   - An unclean member is never quiet.
 type quiescence struct {
@@ -151,7 +152,7 @@ func (q *quiescence) settled() (at uint64, ok bool) {
 	up := map[uint64]bool{}
 	ok = true
 	q.node.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
-		up[id] = p.Match == at
+		up[id] = p.Match == at && !q.peers.down[id]
 		ok = ok && (up[id] || q.peers.down[id])
 	})
 	return at, ok && quorum(conf.GetVoters(), up)

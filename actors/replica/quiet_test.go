@@ -82,3 +82,25 @@ func TestANewGroupIsLedAtOnce(t *testing.T) {
 		}
 	}
 }
+
+// In a crowd a group falls quiet sooner than its leader counts who answers.
+func TestALeaderWithoutAMajorityStepsDownInsteadOfFallingQuiet(t *testing.T) {
+	for size := 2; size <= 5; size++ {
+		w := newWorld(t, 1, size, false, replica.NoBug)
+		w.crowded = true
+		startUntilQuiescent(t, w)
+		lead, up := w.leader(), size
+		for _, id := range w.ids {
+			if id != lead.id && 2*up > size {
+				w.hosts[id].stop("kill")
+				up--
+			}
+		}
+		if !w.until(3*second, func() bool { return !lead.member.Leading() }) {
+			t.Errorf("with %d of %d members left, the leader stays", up, size)
+		}
+		if !w.until(10*second, func() bool { return lead.member.Status().Quiet }) {
+			t.Errorf("with %d of %d members left, the last leader stays awake", up, size)
+		}
+	}
+}
