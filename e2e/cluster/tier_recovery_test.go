@@ -105,25 +105,30 @@ func TestNoClientCrossesAGapThatTheTierFills(t *testing.T) {
 func TestTierAfterClusterRecover(t *testing.T) {
 	tier.Full(t)
 	t.Parallel()
-	c := directoryStore(t).cluster(t, 3)
+	c := directoryStore(t).cluster(t, 4)
 	c.StartAll()
 	n1 := c.Nodes[1]
-	// A partition of "pairs", and that of "moved", lose all their replicas.
-	behind, pairs, moved := evictedLoad(c, "behind", 1, 3), evictedLoad(c, "pairs", 3, 2), evictedLoad(c, "moved", 1, 3)
-	n1.Do("cluster", "move", "moved/0", "--to", "n2,n3")
-	c.AwaitInSync("moved", 1, 2)
+	// The partitions of "pairs", and that of "moved", lose all their copies: a drained node gets no third voter.
+	n1.Do("cluster", "drain", "n1")
+	pairs := evictedLoad(c, "pairs", 3, 2)
+	c.AwaitCopies("pairs", 3, 3)
+	n1.Do("cluster", "drain", "n1", "--off")
+	behind, moved := evictedLoad(c, "behind", 1, 4), evictedLoad(c, "moved", 1, 4)
+	n1.Do("cluster", "move", "moved/0", "--to", "n2,n3,n4")
+	c.AwaitInSync("moved", 1, 3)
 	n1.Stop()
 	missed := behind.again()
 	missed.write(1e6, nil)
 	awaitTier(t, c.Nodes[2].Kafka, "behind", "is uploaded", evicted)
-	c.Nodes[2].LoseDisk()
-	c.Nodes[3].LoseDisk()
-	n1.Do("cluster", "recover", n1.Data, "--lost", "n2,n3", "--accept-loss")
+	for _, m := range c.Others(n1) {
+		m.LoseDisk()
+	}
+	n1.Do("cluster", "recover", n1.Data, "--lost", "n2,n3,n4", "--accept-loss")
 	for _, m := range c.Nodes[1:] {
 		m.Start()
 	}
 	for _, m := range c.Nodes[2:] {
-		c.AwaitInSync("behind", 1, 3)
+		c.AwaitInSync("behind", 1, 4)
 		m.Stop()
 		m.Do("cluster", "recover", m.Data, "--as-is", "--accept-loss")
 		m.Start()
