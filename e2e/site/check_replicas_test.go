@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -53,6 +54,9 @@ func (a *replicaAudit) compareNext(round int) {
 
 // compareAll audits a healthy cluster without load.
 func (a *replicaAudit) compareAll() error {
+	if err := awaitThreeCopies(a.site.ctx, a.site.cluster); err != nil {
+		return err
+	}
 	agreed := map[string]bool{}
 	return eventually(a.site.ctx, func(ctx context.Context) error {
 		list, err := describe(ctx, a.site.cluster)
@@ -60,8 +64,9 @@ func (a *replicaAudit) compareAll() error {
 			if agreed[p.String()] {
 				continue
 			}
-			if len(p.ISR) < replicationFactor {
-				return fmt.Errorf("%v has the ISR %v", p, p.ISR)
+			// An internal topic may have the replication factor of the topic that it serves.
+			if len(p.ISR) != len(p.Replicas) || len(p.ISR) != replicasOf(p.Topic) && !strings.HasPrefix(p.Topic, "_") {
+				return fmt.Errorf("%v has the replicas %v and the ISR %v", p, p.Replicas, p.ISR)
 			}
 			if err := a.compare(ctx, p, true); err != nil {
 				return err

@@ -88,7 +88,10 @@ func (f *faults) kill() (heal func()) {
 	n := pick(f.rnd, f.cluster.all(f.veteran)...)
 	f.note("kill %s", n.Name())
 	n.kill()
-	return func() { f.cluster.start(f.current, n) }
+	return func() {
+		f.must("all nodes know the leaders", awaitLeaderless(f.ctx, f.cluster))
+		f.cluster.start(f.current, n)
+	}
 }
 
 func (f *faults) freeze() (heal func()) { return f.freezeNode(pick(f.rnd, f.cluster.all()...)) }

@@ -81,6 +81,7 @@ func (o *operator) takeSteps(span time.Duration, cards ...func()) {
 	for taken := 0; time.Since(o.since) < span || taken < len(cards); taken++ {
 		steps.draw(o.rnd)()
 		o.settle()
+		o.must("each partition has three copies", awaitThreeCopies(o.ctx, o.cluster))
 		if len(steps.left) == 0 {
 			began := time.Now()
 			disks.takeAll()
@@ -132,6 +133,7 @@ func (o *operator) upgrade(workloads []workload) {
 		o.cluster.start(o.current, n)
 		awaitHealthy(o.cluster)
 	}
+	o.must("two replicas get a third voter", awaitThreeCopies(o.ctx, o.cluster))
 	for _, w := range workloads {
 		if w.upgrade != nil {
 			w.upgrade()
@@ -237,11 +239,12 @@ func (o *operator) removeNode() {
 
 // drawMove returns the arguments that move a partition, which is the third.
 func (o *operator) drawMove() []string {
+	order := o.rnd.Perm(len(o.cluster.all()))
+	topic := pick(o.rnd, "orders", "table", "archive", "lines", "copies-old", "__consumer_offsets", "__transaction_state")
 	var names []string
-	for _, i := range o.rnd.Perm(len(o.cluster.all()))[:replicationFactor] {
+	for _, i := range order[:replicasOf(topic)] {
 		names = append(names, o.cluster.all()[i].Name())
 	}
-	topic := pick(o.rnd, "orders", "table", "archive", "lines", "copies-old", "__consumer_offsets", "__transaction_state")
 	return []string{"cluster", "move", fmt.Sprint(topic, "/", o.rnd.IntN(partitions)), "--to", strings.Join(names, ",")}
 }
 

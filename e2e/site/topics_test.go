@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
@@ -66,6 +67,17 @@ var topics = map[string]struct {
 	"probe":      {probePartitions, ""},
 }
 
+// twoReplicas are the topics that need a third voter. They cover each kind of topic, before and during the disasters.
+var twoReplicas = []string{"probe", "table", "archive", "lines", "copies-new", "ordered", "scratch", "sales", checksTopic, growingTopic}
+
+// replicasOf is the replication factor with which a topic is created.
+func replicasOf(topic string) int {
+	if slices.Contains(twoReplicas, topic) {
+		return 2
+	}
+	return replicationFactor
+}
+
 func isCompacted(topic string) bool {
 	return strings.Contains(topics[topic].configs, compacted) || topic == bookingTable || strings.HasPrefix(topic, "_")
 }
@@ -90,7 +102,7 @@ func createTopic(ctx context.Context, c *cluster, name string, partitions int32,
 		values[key] = &value
 	}
 	return eventually(ctx, func(ctx context.Context) error {
-		answer, err := c.Admin().CreateTopic(ctx, partitions, int16(min(replicationFactor, len(c.all()))), values, name)
+		answer, err := c.Admin().CreateTopic(ctx, partitions, int16(min(replicasOf(name), len(c.all()))), values, name)
 		if err == nil || errors.Is(err, kerr.TopicAlreadyExists) { // from an attempt whose answer was lost
 			return nil
 		}

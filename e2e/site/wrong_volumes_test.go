@@ -26,6 +26,7 @@ func (o *operator) startWithoutVolumes() {
 	o.writeSingle("before", 0)
 
 	pick(o.rnd, n.stop, n.kill)()
+	o.must("all nodes know what has no leader", awaitLeaderless(o.ctx, o.cluster, singleTopic+"-0"))
 	for _, dir := range n.disks() {
 		o.must("unmount a volume", os.Rename(dir, dir+".unmounted"))
 	}
