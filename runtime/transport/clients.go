@@ -16,7 +16,7 @@ func (w *wired) sharePort(o Options, t *Transport) {
 		return
 	}
 	w.port = sharedport.Serve(listener, sharedport.Options{
-		Node: func(conn net.Conn) { direct.Admit(w.server, conn) }, Client: o.Clients, NodesWait: o.TLS == nil, Log: t.log,
+		Node: func(conn net.Conn) { direct.Admit(w.server, conn) }, Client: o.Clients, Log: t.log,
 	})
 }
 

@@ -53,8 +53,10 @@ type announcement struct {
 	Server string `json:"server"` // NATS's id of it
 	Host   string `json:"host"`   // "" if it listens on all addresses
 	Port   string `json:"port"`
-	// Direct says that it takes direct connections.
-	Direct bool `json:"direct,omitempty"`
+	// Direct says that it takes direct connections whose sender speaks first. Earlier releases
+	// wait for a greeting, so they must not see it; they announce Greets, and take either kind.
+	Direct bool `json:"directFirst,omitempty"`
+	Greets bool `json:"direct,omitempty"`
 	// Controller is its endpoint for Kafka's admin clients, if it serves them.
 	Controller string `json:"controller,omitempty"`
 	// Peers are the addresses of the nodes that it is connected to. They introduce two nodes
@@ -133,7 +135,7 @@ func (r *redialer) learn(routes map[int32][]*server.RouteInfo) {
 		if _, known := r.addresses[node]; at >= 0 && (!known || r.resolved[node] != a.Server) {
 			r.addresses[node], r.resolved[node] = r.asConfigured(cmp.Or(a.Host, routes[node][at].IP), a.Port), a.Server
 		}
-		if at >= 0 && a.Direct {
+		if at >= 0 && (a.Direct || a.Greets) {
 			r.t.connectDirect(node, r.candidates(node), a.Server)
 		}
 		for other, address := range a.Peers {

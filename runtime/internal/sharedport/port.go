@@ -7,7 +7,6 @@ import (
 	"errors"
 	"log/slog"
 	"net"
-	"os"
 	"sync"
 	"time"
 
@@ -16,11 +15,8 @@ import (
 )
 
 const (
-	// greetAfter is the silence after which a connection counts as a node's, if those may wait for
-	// a greeting. Earlier releases wait 5 s for it on a direct connection; a busy JVM needs most of
-	// the rest between its connect and its first request.
-	greetAfter = 3 * time.Second
-	// silenceMax is the silence after which any other connection is closed.
+	// silenceMax is how long a connection may take to show who it is. None is greeted for its silence:
+	// a busy JVM takes seconds to send its first request, and would read the greeting as a length.
 	silenceMax = 10 * time.Second
 	// clientsMax bounds the calls of Options.Client at a time. Further clients are disconnected.
 	clientsMax = 256
@@ -34,9 +30,7 @@ type Options struct {
 	Node func(net.Conn)
 	// Client is told whether the client has begun a TLS handshake. ctx ends at Close.
 	Client func(ctx context.Context, conn net.Conn, secure bool)
-	// NodesWait means that a node may connect and say nothing until it is greeted.
-	NodesWait bool
-	Log       *slog.Logger
+	Log    *slog.Logger
 }
 
 // Port hands out the connections of a listener.
@@ -83,16 +77,9 @@ func (p *Port) accept(ctx context.Context, owner task.Owner) {
 
 func (p *Port) handOver(ctx context.Context, conn *net.TCPConn) {
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	patience := silenceMax
-	if p.o.NodesWait {
-		patience = greetAfter
-	}
-	_ = conn.SetReadDeadline(time.Now().Add(patience)) // a closed socket fails at its first read
+	_ = conn.SetReadDeadline(time.Now().Add(silenceMax)) // a closed socket fails at its first read
 	who, err := identify(&peeker{TCPConn: conn})
 	_ = conn.SetReadDeadline(time.Time{})
-	if p.o.NodesWait && errors.Is(err, os.ErrDeadlineExceeded) {
-		who, err = node, nil
-	}
 	switch {
 	case err == nil && who == node && p.o.Node != nil:
 		p.o.Node(conn)

@@ -8,7 +8,6 @@ import (
 	"net"
 	"testing"
 
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/kafka/alpn"
 )
 
@@ -30,7 +29,7 @@ func connect(t *testing.T) (net.Conn, <-chan arrival) {
 		Client: func(_ context.Context, conn net.Conn, secure bool) {
 			arrivals <- arrival{map[bool]caller{false: plainClient, true: secureClient}[secure], conn}
 		},
-		NodesWait: true, Log: slog.New(slog.DiscardHandler),
+		Log: slog.New(slog.DiscardHandler),
 	}).Close)
 	conn, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {
@@ -81,14 +80,5 @@ func TestEachCallerGetsItsProtocolWithAllItsBytes(t *testing.T) {
 			t.Errorf("%s: taken for %d with %.20q and %v, want %d", name, got.who, read, err, c.want)
 		}
 		_ = got.conn.Close()
-	}
-}
-
-func TestANodeThatWaitsForItsGreetingGetsIt(t *testing.T) {
-	tier.Long(t)
-	_, arrivals := connect(t)
-	got := <-arrivals
-	if _ = got.conn.Close(); got.who != node {
-		t.Errorf("a silent connection is taken for %d", got.who)
 	}
 }
