@@ -9,9 +9,9 @@ import (
 // replicasUsual is how many replicas outlive the loss of any one, and go on.
 const replicasUsual = 3
 
-// FactorFor is the replication factor on so many nodes where no setting gives one. On two nodes it is 1:
+// factorFor is the replication factor on so many nodes where no setting gives one. On two nodes it is 1:
 // two replicas would stop with either node.
-func FactorFor(nodes int) int {
+func factorFor(nodes int) int {
 	if nodes < replicasUsual {
 		return 1
 	}
@@ -19,13 +19,21 @@ func FactorFor(nodes int) int {
 }
 
 // UsualFactor is how many replicas a topic has where no setting says it: the same
-// whichever node leads.
+// whichever node leads. A cluster that one broker has begun keeps that broker's default.
 func (i *Image) UsualFactor() int16 {
-	nodes := len(i.Founders)
+	nodes := len(slices.DeleteFunc(slices.Clone(i.Brokers), func(b Broker) bool { return !i.Stores(b) || b.Remove || b.State == Gone }))
 	if slices.ContainsFunc(i.Brokers, func(b Broker) bool { return !i.Stores(b) }) { // the founders' number says nothing of the brokers'
-		nodes = len(slices.DeleteFunc(slices.Clone(i.Brokers), func(b Broker) bool { return !i.Stores(b) || b.Remove || b.State == Gone }))
+		return int16(factorFor(nodes))
 	}
-	return int16(FactorFor(nodes))
+	if len(i.Founders) < 2 {
+		return 1
+	}
+	for _, node := range i.Founders {
+		if _, registered := i.Broker(node); !registered {
+			nodes++
+		}
+	}
+	return int16(factorFor(nodes))
 }
 
 // defaultFactor is that of a topic whose request gives none.
@@ -44,5 +52,5 @@ func (m *machine) internalFactor(nodes int) int {
 	if asked > 1 {
 		return max(1, min(nodes, replicasUsual))
 	}
-	return FactorFor(nodes)
+	return factorFor(nodes)
 }

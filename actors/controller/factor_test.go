@@ -24,3 +24,22 @@ func TestTwoNodesKeepTwoReplicasOnlyIfASettingAsksForCopies(t *testing.T) {
 		}
 	}
 }
+
+func TestTheDefaultFactorFollowsTheNodesThatRemain(t *testing.T) {
+	three := []Broker{{Node: 1}, {Node: 2}, {Node: 3}}
+	for name, c := range map[string]struct {
+		image Image
+		want  int16
+	}{
+		"two have grown to three": {Image{Founders: []int32{1, 2}, Brokers: three}, 3},
+		"one of three is removed": {Image{Founders: []int32{1, 2, 3}, Brokers: []Broker{{Node: 1}, {Node: 2}, {Node: 3, State: Gone}}}, 1},
+		"one of three is down":    {Image{Founders: []int32{1, 2, 3}, Brokers: []Broker{{Node: 1}, {Node: 2}, {Node: 3, State: Fenced}}}, 3},
+		"one has yet to start":    {Image{Founders: []int32{1, 2, 3}, Brokers: three[:2]}, 3},
+		"one has grown to three":  {Image{Founders: []int32{1}, Brokers: three}, 1},
+		"two beside a controller": {Image{Founders: []int32{1}, Brokers: []Broker{{Node: 1, ControllerOnly: true}, {Node: 2}, {Node: 3}}}, 1},
+	} {
+		if got := c.image.UsualFactor(); got != c.want {
+			t.Errorf("%s: %d replicas, want %d", name, got, c.want)
+		}
+	}
+}

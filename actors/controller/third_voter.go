@@ -67,6 +67,14 @@ func (p *Partition) ThirdVoter() int32 {
 // GivesThirdVoters reports whether every node has confirmed that it supports third voters.
 func (i *Image) GivesThirdVoters() bool { return i.Enabled(featureThirdVoters) }
 
+// Copies is how often a partition with this replication factor is stored.
+func (i *Image) Copies(factor int64) int64 {
+	if factor == listedOfThree && len(i.lastingStores()) >= votersOfThree {
+		return votersOfThree
+	}
+	return factor
+}
+
 // EnableThirdVoters enables them as soon as there are three nodes to hold replicas, and all can
 // confirm it. At the first topic that needs one, a node may be down.
 func (r Ref) EnableThirdVoters(ctx context.Context) {

@@ -141,7 +141,7 @@ var settings = []setting{
 	{"rack", "", "the node's rack, as Kafka's broker.rack", text(func(n *Node) *string { return &n.Kafka.Rack })},
 	{"auto-create-topics", "false", "create topics when Kafka clients first ask for them", truth(func(n *Node) *bool { return &n.Kafka.AutoCreateTopics })},
 	{"num-partitions", "4", "default number of partitions of a new topic (1 to 10000)", within(1, 10_000, func(n *Node) *int64 { return &n.Kafka.NumPartitions })},
-	{"default-replication-factor", "0", "default replication factor; 0: the number of bootstrap nodes, up to 3, and 1 without a cluster", within(0, 1000, func(n *Node) *int64 { return &n.Kafka.ReplicationFactor })},
+	{"default-replication-factor", "0", "default replication factor; 0: 3 on three or more nodes, but 1 on fewer or if one node bootstrapped the cluster", within(0, 1000, func(n *Node) *int64 { return &n.Kafka.ReplicationFactor })},
 	{"replication-factor-clamp", "false", "lower a replication factor to the number of nodes instead of rejecting it", truth(func(n *Node) *bool { return &n.Kafka.Clamp })},
 	{"group-initial-rebalance-delay", "0s", "how long an empty consumer group waits for more members; Kafka waits 3s", duration(func(n *Node) *time.Duration { return &n.Kafka.RebalanceDelay })},
 	{"offsets-topic-num-partitions", "8", "partitions of __consumer_offsets when it is created",

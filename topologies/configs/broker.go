@@ -18,7 +18,7 @@ var brokerHonoured = Table{
 	{Name: "compression.zstd.level", Type: Int, Default: "3", Min: -131072, Max: 22, Doc: "compression.zstd.level of topics that do not set it."},
 	{Name: "connections.max.idle.ms", Type: Long, Default: "600000", ReadOnly: true, AtStart: true, Doc: "How long a connection may be idle before it is closed; negative is forever."},
 	{Name: "controlled.shutdown.enable", Type: Boolean, Default: "true", ReadOnly: true, AtStart: true, Only: "true", Why: "a stopping node always transfers its leaderships first", Doc: "A stopping node always transfers its leaderships first."},
-	{Name: "default.replication.factor", Type: Int, Default: "1", Min: 1, Max: math.MaxInt16, Shared: true, Flag: "--default-replication-factor", Doc: "The default replication factor. It is 3 in a cluster with three or more bootstrap voters, unless --default-replication-factor is given."},
+	{Name: "default.replication.factor", Type: Int, Default: "1", Min: 1, Max: math.MaxInt16, Shared: true, Flag: "--default-replication-factor", Doc: "The default replication factor. It is 3 on three or more nodes that several have bootstrapped, unless --default-replication-factor is given."},
 	{Name: "delete.topic.enable", Type: Boolean, Default: "true", ReadOnly: true, AtStart: true, Doc: "Whether this node serves DeleteTopics."},
 	{Name: "errors.deadletterqueue.auto.create.topics.enable", Type: Boolean, Default: "false", Doc: "Whether a share group's dead-letter topic is created when it is first needed."},
 	{Name: "errors.deadletterqueue.topic.name.prefix", Type: String, Default: "dlq.", Doc: "What the name of a share group's dead-letter topic must begin with. Empty: anything."},

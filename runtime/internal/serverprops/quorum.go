@@ -250,7 +250,11 @@ func (t *translation) bootstrap(m member) {
 		t.set("bootstrap-expect", fmt.Sprint(len(m.voters)), m.key)
 	}
 	if _, set := t.Settings["default-replication-factor"]; !set && m.key == serversKey && m.isBroker && m.isController {
-		t.set("default-replication-factor", fmt.Sprint(min(len(m.voters), 3)), m.key) // as if all had bootstrapped it
+		factor := "3" // as if all had bootstrapped it
+		if len(m.voters) < 3 {
+			factor = "1"
+		}
+		t.set("default-replication-factor", factor, m.key)
 	}
 }
 

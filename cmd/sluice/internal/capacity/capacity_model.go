@@ -156,13 +156,21 @@ func (n need) atLeast(calmest, busiest int) need {
 // Every copy is written by some node, and a partition is read by one consumer
 // of a group, so there are at least as many partitions as consumers.
 func topicNeeds(path string, rate float64, replicas int, partition, node, producer, consumer float64) []need {
-	consumers := needs(path, "consumers", rate, consumer)
+	consumers, copies := needs(path, "consumers", rate, consumer), copiesOf(replicas)
 	return []need{
 		needs(path, "partitions", rate, partition).atLeast(consumers.Calm, consumers.Busy),
 		needs(path, "producers", rate, producer),
 		consumers,
-		needs(path, "nodes", rate*float64(replicas), node).atLeast(replicas, replicas),
+		needs(path, "nodes", rate*float64(copies), node).atLeast(copies, copies),
 	}
+}
+
+// copiesOf counts the third voter that two replicas need to survive a node's stop.
+func copiesOf(replicas int) int {
+	if replicas == 2 {
+		return 3
+	}
+	return replicas
 }
 
 // rateOf finds the rate of a kind.

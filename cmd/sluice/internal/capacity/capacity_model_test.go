@@ -149,6 +149,9 @@ func TestTopicsNeedAPartitionForEachConsumerAndANodeForEachCopy(t *testing.T) {
 			t.Errorf("got %+v, want %+v", got[i], want[i])
 		}
 	}
+	if n := topicNeeds("topics", 10_000, 2, 500, 10_000, 100, 100)[3]; n.Calm != 5 || n.Busy != 4 {
+		t.Errorf("two replicas and their third voter need %+v, want as many nodes as three", n)
+	}
 	if n := topicNeeds("topics", 10_000, 3, 500, 10_000, 100, 100)[3]; n.Calm != 5 || n.Busy != 4 {
 		t.Errorf("30,000 writes a second at 10,000 a node: got %d and %d nodes, want 5 and 4", n.Calm, n.Busy)
 	}

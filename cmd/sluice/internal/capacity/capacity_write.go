@@ -123,7 +123,7 @@ func (r *capacityReport) writeNeeds(w io.Writer) error {
 		return err
 	}
 	if a.Replicas > 1 {
-		_, err := fmt.Fprintf(w, "replication counts as writes on %d nodes; network cost was not measured\n", a.Replicas)
+		_, err := fmt.Fprintf(w, "replication counts as writes on %d nodes; network cost was not measured\n", copiesOf(a.Replicas))
 		return err
 	}
 	return nil

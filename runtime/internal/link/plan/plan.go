@@ -54,7 +54,7 @@ func Run(ctx context.Context, s *session.Session, q linkapi.LinkRequest) (r link
 	factor := s.View().Shared("default.replication.factor", int64(cmp.Or(s.Broker().Catalog.Settings().Factor, s.View().UsualFactor())))
 	source := cluster.Side{Cluster: s.Source, Known: topics}
 	defer source.OpenBuffer(s.Memory)()
-	r.Plan = estimate(ctx, s, source, mirrors, factor)
+	r.Plan = estimate(ctx, s, source, mirrors, s.View().Copies(factor))
 	for _, d := range compareSettings(ctx, s, cluster.StepTimeout) {
 		s.AddNote(d.Name, d.Text)
 	}
