@@ -6,7 +6,6 @@ import java.util.stream.Collectors;
 import kafka.server.KafkaBroker;
 import org.apache.kafka.common.test.api.ClusterConfig;
 import org.apache.kafka.common.test.api.Type;
-import org.apache.kafka.server.streams.InMemoryTopologyDescriptionPlugin;
 import sluice.suite.Cluster;
 
 /**
@@ -28,11 +27,8 @@ public final class KafkaClusterTestKit implements AutoCloseable {
             this.nodes = nodes;
         }
 
-        /** Leaves out the plug-in that every cluster gets by default. sluice would refuse to start with it. */
         public Builder setConfigProp(String key, Object value) {
-            if (!InMemoryTopologyDescriptionPlugin.class.getName().equals(value)) {
-                properties.put(key, value.toString());
-            }
+            properties.put(key, value.toString());
             return this;
         }
 
