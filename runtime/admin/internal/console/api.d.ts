@@ -620,6 +620,10 @@ export interface ClusterStatus {
   behind: string[] | null;
   /** Reassignments in progress. */
   moves: Move[] | null;
+  /** Partitions with only two replicas that are getting a third voter. */
+  awaitThirdVoter?: string[];
+  /** Partitions with only two replicas that cannot get a third voter now. They stop with either node. */
+  noThirdVoter?: string[];
   /** Partitions that cannot move, or leave a node, as was ordered. */
   stuck?: StuckPartition[];
   catchingUp?: string[];
@@ -2034,6 +2038,8 @@ export interface TopicPartition {
   inSync: number[] | null;
   /** Its replicas after the move that is under way. */
   target?: number[];
+  /** The last of `replicas` is a third voter, which the replication factor does not count. */
+  thirdVoter?: boolean;
   /** The log start offset. Without a leader the last one known, or -1. */
   start: string;
   /** The high watermark, likewise. */
