@@ -52,10 +52,10 @@ func clusterInfo(m *harness.Member) (s admin.ClusterStatus) {
 func TestABalanceEvensOutBytesThroughAKillOfTheController(t *testing.T) {
 	tier.Full(t)
 	t.Parallel()
-	c := harness.NewCluster(t, harness.ClusterSettings{})
+	c := harness.NewCluster(t, harness.ClusterSettings{Nodes: 4})
 	n1 := c.Nodes[1]
 	c.Create("verify", 3, 3)
-	createSkewed(t, c, "n1", "n2")
+	createSkewed(t, c, "n1", "n2", "n3")
 	v := startVerify(t, c.Admin(), "--bootstrap-server", strings.Join(c.Seeds(), ","))
 	n1.Do("cluster", "throttle", "1GiB")
 	t.Log(n1.Do("cluster", "balance", "--plan"))
@@ -74,7 +74,7 @@ func TestABalanceEvensOutBytesThroughAKillOfTheController(t *testing.T) {
 	controller := c.Nodes[clusterInfo(n1).Controller]
 	controller.Kill()
 	controller.Start()
-	harness.Until(t, "n3 gets its share without a command", func() bool { return holds(c, "skewed")[3] >= 7 })
+	harness.Until(t, "n4 gets its share without a command", func() bool { return holds(c, "skewed")[4] >= 8 })
 	n1.Do("cluster", "health", "--wait", "60s")
 	prints(n1, "cluster balance", "balanced: ")
 
@@ -83,7 +83,7 @@ func TestABalanceEvensOutBytesThroughAKillOfTheController(t *testing.T) {
 	for _, n := range plan.Nodes {
 		bytes = append(bytes, n.Before.Bytes)
 	}
-	if len(plan.Moves) > 0 || slices.Min(bytes) < 24<<20 || slices.Max(bytes)-slices.Min(bytes) > 9<<20 {
+	if len(plan.Moves) > 0 || slices.Min(bytes) < 28<<20 || slices.Max(bytes)-slices.Min(bytes) > 9<<20 {
 		t.Errorf("after the balance: %+v", plan)
 	}
 	if rate := clusterInfo(n1).ThrottleBytesPerSecond; rate != 1<<30 {
