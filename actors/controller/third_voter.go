@@ -95,6 +95,7 @@ func (c candidates) addThirdVoters(image *Image, id TopicID, from int, replicas 
 	for _, nodes := range with {
 		s.count(s.share(id), nodes, 1)
 	}
+	c[tierFull] = nil // it could take no record, and so not vote for one
 	for _, s.nodes = range c {
 		s.fillAll(id, from, with, votersOfThree)
 	}
