@@ -115,7 +115,11 @@ var TestedClients = []TestedClient{
 	},
 	{
 		Name: "Java `kafka-clients` and Kafka's tools", Version: "4.4.0",
-		Runs: "[Kafka's own 790 cluster tests](../../e2e/kafkasuite/README.md) of clients and tools. 583 pass, 135 need Kafka's JVM or internals, and 72 meet [a difference](differences.md)",
+		Runs: "[Kafka's own 790 cluster tests](../../e2e/kafkasuite/README.md) of clients and tools. 599 pass, 137 need Kafka's JVM or internals, and 54 meet [a difference](differences.md)",
+	},
+	{
+		Name: "Kafka Streams", Version: "4.4.0",
+		Runs: "129 of [its own 357 cluster tests](../../e2e/kafkasuite/README.md). 118 pass, 10 need Kafka's JVM, internals or compiler, and 1 expects Kafka's wording of an error",
 	},
 	{
 		Name: "Python `kafka-python`", Version: "2.0.2, 2.3.2, 3.0.11",
