@@ -176,6 +176,21 @@ func TestAnOpenControllerListenerBesideALoginServesOnlyHealthChecks(t *testing.T
 	if err := createTopicAt(t, at); err == nil {
 		t.Error("a topic is created without a login")
 	}
+	for _, request := range []kmsg.Request{
+		&kmsg.UpdateFeaturesRequest{}, &kmsg.DescribeACLsRequest{}, &kmsg.ListPartitionReassignmentsRequest{},
+		&kmsg.CreateACLsRequest{Creations: make([]kmsg.CreateACLsRequestCreation, 1)},
+		&kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker}}},
+		&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker}}},
+	} {
+		response, err := at.Request(t.Context(), request)
+		if err != nil || !strings.Contains(string(response.AppendTo(nil)), "use --bootstrap-server") {
+			t.Errorf("%T: got %+v and %v, want a refusal with a remedy", request, response, err)
+		}
+	}
+	login := kgo.SASL(plain.Auth{User: "admin", Pass: "secret"}.AsMechanism())
+	if _, err := describeEndpoints(t, endpointAt(t, addresses[0], login), controllerEndpoints); !errors.Is(err, kerr.IllegalSaslState) {
+		t.Errorf("with a login: got %v, want %v", err, kerr.IllegalSaslState)
+	}
 }
 
 func TestAClusterPortWithAKeyTellsToolsWhereToGo(t *testing.T) {

@@ -54,12 +54,12 @@ func refusal(body kmsg.Request, code int16) kmsg.Response {
 	case *kmsg.WriteTxnMarkersRequest:
 		return markersResponse(b, code)
 	}
-	return refuseAdmin(body, code)
+	return refuseAdmin(body, code, errorText(code))
 }
 
 // refuseAdmin is refusal for the requests that need an operation on the cluster.
-func refuseAdmin(body kmsg.Request, code int16) kmsg.Response {
-	resp, text := body.ResponseKind(), errorText(code)
+func refuseAdmin(body kmsg.Request, code int16, text *string) kmsg.Response {
+	resp := body.ResponseKind()
 	switch r := resp.(type) {
 	case *kmsg.DescribeLogDirsResponse:
 		r.ErrorCode = code

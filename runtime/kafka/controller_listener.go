@@ -28,7 +28,7 @@ const (
 )
 
 var roleAPIs = map[Role][]kmsg.Key{
-	QuorumRole: {kmsg.ApiVersions, kmsg.DescribeCluster, kmsg.DescribeQuorum},
+	QuorumRole: append([]kmsg.Key{kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.DescribeCluster, kmsg.DescribeQuorum}, declinedAPIs...),
 	ControllerRole: {
 		kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate,
 		kmsg.DescribeCluster, kmsg.DescribeQuorum, kmsg.UpdateFeatures, kmsg.UnregisterBroker,
@@ -48,6 +48,9 @@ func (role Role) apis(h handlers) []api {
 	}
 	rows = slices.DeleteFunc(rows, func(a api) bool { return !slices.Contains(roleAPIs[role], kmsg.Key(a.key)) })
 	for row := range each(rows) {
+		if role == QuorumRole && slices.Contains(declinedAPIs, kmsg.Key(row.key)) {
+			row.handle, row.needs = decline, noACL
+		}
 		if kmsg.Key(row.key) == kmsg.DescribeCluster {
 			row.handle = h.cluster.describeControllers
 			row.needs = append(checks{onCluster(acl.Alter).when("", func(r *request) bool { return !r.owesLogin() })}, row.needs...)
