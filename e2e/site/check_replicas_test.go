@@ -7,7 +7,6 @@ import (
 	"hash/crc32"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -64,8 +63,9 @@ func (a *replicaAudit) compareAll() error {
 			if agreed[p.String()] {
 				continue
 			}
-			// An internal topic may have the replication factor of the topic that it serves.
-			if len(p.ISR) != len(p.Replicas) || len(p.ISR) != replicasOf(p.Topic) && !strings.HasPrefix(p.Topic, "_") {
+			// A topic that sluice makes may have the replication factor of the topic that it serves.
+			_, ours := topics[p.Topic]
+			if len(p.ISR) != len(p.Replicas) || ours && len(p.ISR) != replicasOf(p.Topic) {
 				return fmt.Errorf("%v has the replicas %v and the ISR %v", p, p.Replicas, p.ISR)
 			}
 			if err := a.compare(ctx, p, true); err != nil {
@@ -85,9 +85,13 @@ func (a *replicaAudit) compare(ctx context.Context, p partition, settled bool) e
 	if err := errors.Join(startErr, endErr); err != nil || start == end {
 		return err
 	}
+	nodes, err := p.inSyncVoters(ctx)
+	if err != nil {
+		return err
+	}
 	for _, level := range []isolation{readUncommitted, readCommitted} {
 		var logs []served
-		for _, node := range p.ISR {
+		for _, node := range nodes {
 			log, err := p.read(ctx, node, level, start)
 			if err != nil {
 				return err

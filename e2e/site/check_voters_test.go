@@ -3,7 +3,34 @@ package site
 import (
 	"context"
 	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/internal/kafka/thirdvoter"
 )
+
+// inSyncVoters is the ISR, and the third voter if p has one that is in sync.
+func (p partition) inSyncVoters(ctx context.Context) ([]int32, error) {
+	if len(p.Replicas) != 2 {
+		return p.ISR, nil
+	}
+	request := kmsg.NewPtrMetadataRequest()
+	request.Topics = []kmsg.MetadataRequestTopic{{Topic: &p.Topic}}
+	request.UnknownTags.Set(thirdvoter.Tag, nil)
+	response, err := request.RequestWith(ctx, p.client)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range response.Topics {
+		for _, answer := range t.Partitions {
+			if v, _ := thirdvoter.Answered(&answer.UnknownTags); answer.Partition == p.Partition && v != nil && v.InSync {
+				return append(slices.Clone(p.ISR), v.Broker), nil
+			}
+		}
+	}
+	return p.ISR, nil
+}
 
 // awaitThreeCopies waits until exactly three nodes have each partition, whether it has two replicas or three.
 func awaitThreeCopies(ctx context.Context, c *cluster) error {

@@ -200,7 +200,7 @@ func TestAReadGoesOnWhenItsServerFailsAndAChangeDoesNot(t *testing.T) {
 		withServers(t, "up,up", func(t *testing.T, f *fakeServers) {
 			fail(f)
 			err := f.client.Undeploy(t.Context(), "x")
-			if err == nil || state != "starting" && !(errors.Is(err, ErrUnreachable) && strings.Contains(err.Error(), "may have taken effect")) {
+			if err == nil || state != "starting" && (!errors.Is(err, ErrUnreachable) || !strings.Contains(err.Error(), "may have taken effect")) {
 				t.Errorf("%s: got %v", state, err)
 			}
 			f.want(t, "a"+aChange)
