@@ -216,6 +216,11 @@ func withFullNode(t *testing.T, replicas ...int32) (*brokertest.Cluster, partiti
 	c := brokertest.StartCluster(t, "", "", "")
 	id := partition.ID{Topic: "orders"}
 	makeTopic(t, c, id.Topic, 1)
+	if len(replicas) == 2 { // no third voter, so that the majority needs the full node
+		if err := c.Nodes[1].Controller().Drain(within(t), controller.Drain{Node: 2, Lasting: true}); err != nil {
+			t.Fatal(err)
+		}
+	}
 	send(t, c, id.Topic, replicas...)
 	arrives(t, c, id.Topic, replicas...)
 	appendTo(t, c.Nodes[1], id, "before")

@@ -81,7 +81,7 @@ func TestANewLeaderThatIsBehindDoesNotResumeACancelledMove(t *testing.T) {
 	makeTopic(t, c, id.Topic, 1)
 	first := c.Nodes[c.Nodes[1].Leaders.ControllerNode()]
 	behind := c.Nodes[first.Node()%3+1]
-	for _, nodes := range [][]int32{{first.Node()}, {first.Node(), behind.Node()}} {
+	for _, nodes := range [][]int32{{first.Node()}, {first.Node(), behind.Node(), behind.Node()%3 + 1}} {
 		send(t, c, id.Topic, nodes...)
 		arrives(t, c, id.Topic, nodes...)
 	}
@@ -104,8 +104,8 @@ func TestANewLeaderThatIsBehindDoesNotResumeACancelledMove(t *testing.T) {
 	for range 2 { // the second is behind whatever was proposed with the first
 		appendTo(t, behind, id, "x")
 	}
-	if voters, _ := ref.Members(); len(voters) != 2 {
-		t.Errorf("the partition is on nodes %v, want it on two", voters)
+	if voters, _ := ref.Members(); len(voters) != 3 {
+		t.Errorf("the partition is on nodes %v, want it on three", voters)
 	}
 }
 

@@ -74,6 +74,7 @@ func TestBackupsAcrossMovesComeBackOrAreNamed(t *testing.T) {
 	t.Parallel()
 	c := brokertest.StartCluster(t, "", "", "")
 	c.Add(4, "")
+	c.Add(5, "")
 	create := func(name string, nodes ...int32) partition.ID {
 		announce(t, c.Nodes[1].Broker, controller.NewTopic{Name: name, Partitions: -1, Factor: -1, Replicas: map[int32][]int32{0: nodes}})
 		id := partition.ID{Topic: name}
@@ -81,10 +82,10 @@ func TestBackupsAcrossMovesComeBackOrAreNamed(t *testing.T) {
 		awaitTexts(t, c, id, "acknowledged", nodes...)
 		return id
 	}
-	lost, left, halved := create("lost", 3), create("left", 3), create("halved", 4, 3)
-	files := map[int32][]byte{1: backUp(t, c, 1), 4: backUp(t, c, 4)}
+	lost, left, halved := create("lost", 3), create("left", 3), create("halved", 4, 3, 2)
+	files := map[int32][]byte{1: backUp(t, c, 1), 4: backUp(t, c, 4), 5: backUp(t, c, 5)}
 	moveAndSettle(t, c, lost, 1)
-	moveAndSettle(t, c, halved, 4, 1) // n4's backup has a voter that has no log
+	moveAndSettle(t, c, halved, 4, 1, 5) // n4's backup has voters that have no log
 	eventually(t, "n3 has deleted what has moved", func() bool {
 		var set backup.Set
 		files[3] = backUp(t, c, 3)
@@ -113,9 +114,9 @@ func TestBackupsAcrossMovesComeBackOrAreNamed(t *testing.T) {
 		c.Start(n)
 	}
 	awaitTexts(t, c, left, "acknowledged", 1)
-	awaitTexts(t, c, halved, "acknowledged", 1, 4)
+	awaitTexts(t, c, halved, "acknowledged", 1, 4, 5)
 	settledOn(t, c, left, 1)
-	settledOn(t, c, halved, 4, 1)
+	settledOn(t, c, halved, 4, 1, 5)
 	eventually(t, "the missing partition is named, and no other", func() bool {
 		held := c.Nodes[1].HeldPartitions()
 		return len(held) == 1 && strings.HasPrefix(held[0], "partition lost-0 is offline: no node has a complete copy")

@@ -31,23 +31,24 @@ func TestAThrottledMoveWaitsWhileTheISRGoesOn(t *testing.T) {
 	c := brokertest.StartCluster(t, "", "", "")
 	id := partition.ID{Topic: "orders"}
 	makeTopic(t, c, id.Topic, 1)
-	send(t, c, id.Topic, 1, 2)
-	arrives(t, c, id.Topic, 1, 2)
+	send(t, c, id.Topic, 1, 2, 3)
+	c.Add(4, "")
+	arrives(t, c, id.Topic, 1, 2, 3)
 	for range 8 {
 		appendTo(t, c.Nodes[1], id, largeRecord)
 	}
 	throttleAll(t, c, id.Topic, "100")
-	send(t, c, id.Topic, 1, 3)
-	awaitHighWatermark(t, c.Nodes[3], id, 1) // the message that overdraws the rate
+	send(t, c, id.Topic, 1, 2, 4)
+	awaitHighWatermark(t, c.Nodes[4], id, 1) // the message that overdraws the rate
 	for range 20 {
 		appendTo(t, c.Nodes[1], id, "meanwhile")
 	}
-	if ref, _ := c.Nodes[3].Catalog.Partition(id); ref.LogEnd() > 4 || !moving(c.Nodes[1], id.Topic) {
+	if ref, _ := c.Nodes[4].Catalog.Partition(id); ref.LogEnd() > 4 || !moving(c.Nodes[1], id.Topic) {
 		t.Fatalf("at 100 bytes a second the new replica got %d records, or the move ended", ref.LogEnd())
 	}
 	throttleAll(t, c, id.Topic, "100000000")
-	arrives(t, c, id.Topic, 1, 3)
-	if sent := c.Nodes[1].ThrottledBytes()[3] + c.Nodes[2].ThrottledBytes()[3]; sent < 8*int64(len(largeRecord)) {
+	arrives(t, c, id.Topic, 1, 2, 4)
+	if sent := c.Nodes[1].ThrottledBytes()[4] + c.Nodes[2].ThrottledBytes()[4] + c.Nodes[3].ThrottledBytes()[4]; sent < 8*int64(len(largeRecord)) {
 		t.Errorf("%d bytes count as throttled, want all 8 large records", sent)
 	}
 }
