@@ -71,7 +71,10 @@ func TestAServerPropertiesBecomesSettings(t *testing.T) {
 		"the only voter":      {combined + plain + "node.id=1\ncontroller.quorum.voters=1@a:9093", nil, words{"cluster": "", "bootstrap": ""}},
 		"that lets others in": {combined + plain + "node.id=1\ncontroller.quorum.voters=1@a:9093", []string{"bootstrap=n1"}, words{"cluster": ":9093", "routes": ""}},
 		"the lowest address starts": {combined + plain + "node.id=5\ncontroller.quorum.bootstrap.servers=b.example:9093,a.example:9093\nadvertised.listeners=C://a.example:9093", nil, words{
-			"bootstrap": "n5", "bootstrap-expect": "2", "routes": "nats://b.example:9093", "default-replication-factor": "2",
+			"bootstrap": "n5", "bootstrap-expect": "2", "routes": "nats://b.example:9093", "default-replication-factor": "1",
+		}},
+		"three addresses": {combined + plain + "node.id=5\ncontroller.quorum.bootstrap.servers=a.example:9093,b.example:9093,c.example:9093\nadvertised.listeners=C://a.example:9093", nil, words{
+			"default-replication-factor": "3",
 		}},
 		"loopback addresses on one port": {combined + plain + "node.id=2\ncontroller.quorum.bootstrap.servers=127.0.1.1:9093,127.0.1.2:9093\nadvertised.listeners=C://127.0.1.2:9093", nil, words{
 			"bootstrap": "", "cluster": "127.0.1.2:9093", "routes": "nats://127.0.1.1:9093",
