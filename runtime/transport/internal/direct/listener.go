@@ -1,12 +1,15 @@
 package direct
 
 import (
+	"cmp"
 	"errors"
 	"net"
+	"os"
 	"sync"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
+	"golang.org/x/sys/unix"
 )
 
 // TakeListener returns the route listener of s, which must be listening; s accepts nothing more
@@ -23,16 +26,29 @@ func TakeListener(s *server.Server) (net.Listener, error) {
 	if !ok {
 		return nil, net.ErrClosed
 	}
-	file, err := tcp.File()
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = file.Close() }()
-	taken, err := net.FileListener(file)
+	taken, err := duplicate(tcp)
 	if err == nil {
 		_ = tcp.SetDeadline(time.Unix(1, 0)) // it fails only if s has stopped. Closing would make its loop spin
 	}
 	return taken, err
+}
+
+// duplicate avoids l.File, whose use makes the socket block for a moment. An Accept that begins
+// then ignores its deadline, and l.Close waits for it for ever.
+func duplicate(l *net.TCPListener) (net.Listener, error) {
+	raw, err := l.SyscallConn()
+	if err != nil {
+		return nil, err
+	}
+	var copied int
+	var dupErr error
+	err = raw.Control(func(fd uintptr) { copied, dupErr = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0) })
+	if err := cmp.Or(err, dupErr); err != nil {
+		return nil, err
+	}
+	file := os.NewFile(uintptr(copied), l.Addr().String())
+	defer func() { _ = file.Close() }()
+	return net.FileListener(file)
 }
 
 // Admit does with a connection from TakeListener what the accept loop of s would have done.
