@@ -21,7 +21,8 @@ func newNewsLink() *newsLink {
 
 func (n *newsLink) step(leads []Lead, others ...place) {
 	if m, send := n.from.step(n.now, leads, others); send {
-		if n.sent = append(n.sent, m); !n.lose {
+		n.sent = append(n.sent, m)
+		if !n.lose {
 			n.deliver(m)
 		}
 	}

@@ -69,7 +69,7 @@ func (t leaderTable) doubt(node, self int32) map[int32]bool {
 func (t leaderTable) hear(h *heard, m LeaderNews) (moved, ask bool) {
 	switch {
 	case h.run != m.Run && m.All:
-		// It may have come back with an empty directory, and its epochs begin anew.
+		// It may have come back with an empty directory, and its epochs start again.
 		maps.DeleteFunc(t, func(_ place, is leading) bool { return is.node == m.Node })
 		h.run, h.version, h.missed = m.Run, m.Version, false
 	case h.run != m.Run:

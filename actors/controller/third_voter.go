@@ -95,7 +95,7 @@ func (c candidates) addThirdVoters(image *Image, id TopicID, from int, replicas 
 	for _, nodes := range with {
 		s.count(s.share(id), nodes, 1)
 	}
-	c[tierFull] = nil // it could take no record, and so not vote for one
+	c[tierFull] = nil // a full node stores no records, so it could not complete a majority
 	for _, s.nodes = range c {
 		s.fillAll(id, from, with, votersOfThree)
 	}

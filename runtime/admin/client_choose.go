@@ -206,7 +206,8 @@ func (m *member) probe(ctx context.Context) probed {
 	switch {
 	case err == nil:
 		p.cluster, p.epoch = status.ID, status.Epoch
-		if p.cause = status.whyDegraded(); p.cause != "" {
+		p.cause = status.whyDegraded()
+		if p.cause != "" {
 			p.fitness = degraded
 		}
 	case ctx.Err() != nil:

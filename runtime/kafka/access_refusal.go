@@ -57,7 +57,7 @@ func refusal(body kmsg.Request, code int16) kmsg.Response {
 	return refuseAdmin(body, code, errorText(code))
 }
 
-// refuseAdmin is refusal for the requests that need an operation on the cluster.
+// refuseAdmin is refusal for the requests that need an operation on the cluster, with text as its message.
 func refuseAdmin(body kmsg.Request, code int16, text *string) kmsg.Response {
 	resp := body.ResponseKind()
 	switch r := resp.(type) {

@@ -54,7 +54,8 @@ func turnAwayResponse(h header, why string) (resp kmsg.Response) {
 	switch kmsg.Key(h.key) {
 	case kmsg.ApiVersions:
 		versions := kmsg.NewPtrApiVersionsResponse()
-		if versions.ApiKeys = turnAwayAPIs; h.version > versions.MaxVersion() {
+		versions.ApiKeys = turnAwayAPIs
+		if h.version > versions.MaxVersion() {
 			versions.ErrorCode, h.version = kerr.UnsupportedVersion.Code, 0
 		}
 		resp = versions

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -58,12 +59,7 @@ func RemarkTwoReplicas(ctx context.Context, client kmsg.Requestor, w io.Writer, 
 
 // HasTwoReplicas reports whether any partition lists two.
 func (t TopicRow) HasTwoReplicas() bool {
-	for _, p := range t.Partitions {
-		if len(p.Replicas) == 2 {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(t.Partitions, func(p PartitionRow) bool { return len(p.Replicas) == 2 })
 }
 
 func addThirdVoters(ctx context.Context, client kmsg.Requestor, warn io.Writer, t *TopicRow) {
