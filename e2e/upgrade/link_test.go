@@ -22,31 +22,29 @@ func TestLinksWaitForAllNodesAndThenKeepTheReleaseOut(t *testing.T) {
 			linksWorkInAMixedCluster(t, from)
 			return
 		}
-		source, c := harness.NewKafkaNode(t), harness.PrepareCluster(t, harness.ClusterSettings{})
+		// Three nodes would enable third voters, which raises the format without a link.
+		source, c := harness.NewKafkaNode(t), harness.PrepareCluster(t, harness.ClusterSettings{Nodes: 2})
 		source.CreateTopic("orders", 1)
-		last, before, after := c.Nodes[3], "1", "3"
+		last, before, after := c.Nodes[2], "1", "3"
 		var keys []string
 		if last.Wrap = from.Wrap(t); !from.First {
 			harness.NewKeyFile(t, last.Data+".keys")
 			keys, before, after = []string{"--encryption-key-file", last.Data + ".keys"}, "2", "4"
 			last.Args = append(last.Args, keys...)
 		}
-		hasFormat := func(number string) bool {
-			text, _ := os.ReadFile(filepath.Join(last.Data, "format"))
-			return strings.HasPrefix(string(text), "sluice store "+number)
-		}
 		c.StartAll()
 		create := []string{"link", "create", "old", "--from", source.Addr, "--server", c.Nodes[1].Data}
-		harness.ExpectExit(t, 1, "node n3 runs an older version", create...)
+		harness.ExpectExit(t, 1, "node n2 runs an older version", create...)
 
 		last.Stop()
 		last.Wrap = nil
-		if last.Start(); !hasFormat(before) {
+		last.Start()
+		c.Nodes[1].Do("cluster", "health", "--all", "--wait", "60s")
+		if !hasFormat(last, before) {
 			t.Errorf("the upgrade alone has changed format %s", before)
 		}
-		c.Nodes[1].Do("cluster", "health", "--all", "--wait", "60s")
 		harness.ExpectExit(t, 0, "was created", create...)
-		harness.Until(t, "the store has format "+after, func() bool { return hasFormat(after) })
+		harness.Until(t, "the store has format "+after, func() bool { return hasFormat(last, after) })
 		refused := [][]string{last.Command()}
 		if backup := last.Data + ".backup"; !from.First {
 			harness.ExpectExit(t, 0, "", append([]string{"backup", last.Data, backup}, keys...)...)
@@ -64,6 +62,11 @@ func TestLinksWaitForAllNodesAndThenKeepTheReleaseOut(t *testing.T) {
 		}
 		last.Start()
 	})
+}
+
+func hasFormat(m *harness.Member, number string) bool {
+	text, _ := os.ReadFile(filepath.Join(m.Data, "format"))
+	return strings.HasPrefix(string(text), "sluice store "+number)
 }
 
 // linksWorkInAMixedCluster is for a release that has links, and so is neither waited for nor kept out.

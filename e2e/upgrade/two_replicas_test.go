@@ -51,6 +51,29 @@ func TestTwoReplicasOfTheReleaseGetAThirdVoter(t *testing.T) {
 	stopInTurn(c, ledger)
 }
 
+// The first release stops at the record that enables third voters.
+func TestThirdVotersRaiseTheFormatOnlyAfterTheLastUpgrade(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := harness.PrepareCluster(t, harness.ClusterSettings{})
+	last := c.Nodes[3]
+	last.Wrap = harness.AsReleased(t)
+	c.StartAll()
+	c.Create("orders", 1, 2) // asks for third voters, and must do without
+	for _, m := range c.Others() {
+		if !hasFormat(m, "1") {
+			t.Errorf("%s has left format 1 beside a node of the release", m.Name())
+		}
+	}
+
+	last.Stop()
+	last.Wrap = nil
+	last.Start()
+	for _, m := range c.Others() {
+		harness.Until(t, m.Name()+" has format 3", func() bool { return hasFormat(m, "3") })
+	}
+}
+
 // The release's default there was two replicas.
 func TestAClusterOfTwoOfTheReleaseOpensWholeAndGrowsToThree(t *testing.T) {
 	tier.Long(t)
