@@ -89,7 +89,9 @@ func (s *Session) open(ctx context.Context) (err error) {
 	}
 	replicas := 0
 	for _, t := range topics {
-		replicas = max(replicas, t.Partitions.NumReplicas())
+		for _, p := range t.Partitions { // a move can leave them with different counts
+			replicas = max(replicas, len(p.Replicas))
+		}
 	}
 	if s.journal, err = claimJournal(ctx, cfg, s.client, int16(replicas)); err != nil {
 		return err

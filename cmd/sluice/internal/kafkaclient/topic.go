@@ -79,12 +79,24 @@ type TopicRow struct {
 	Name       string            `json:"name"`
 	ID         string            `json:"id"`
 	Internal   bool              `json:"internal"`
-	Replicas   int               `json:"replicas"`
+	Replicas   int               `json:"replicas"`          // of partition 0, as in Kafka's tools
 	Configs    map[string]string `json:"configs,omitempty"` // those that differ from the default
 	Partitions []PartitionRow    `json:"partitions"`
 	Scaling    []string          `json:"scaling,omitempty"` // what of a topic with scale=ordered waits, and for what
 
 	OffsetsUnknown bool `json:"offsetsUnknown,omitempty"` // a partition's Start or End is -1
+}
+
+// replicasText is a range if the partitions differ, so that one count does not hide a partition with fewer.
+func (t TopicRow) replicasText() string {
+	fewest, most := t.Replicas, t.Replicas
+	for _, p := range t.Partitions {
+		fewest, most = min(fewest, len(p.Replicas)), max(most, len(p.Replicas))
+	}
+	if fewest == most {
+		return fmt.Sprint(most)
+	}
+	return fmt.Sprintf("%d-%d", fewest, most)
 }
 
 type PartitionRow struct {
@@ -159,7 +171,7 @@ func Topics(ctx context.Context, c *kadm.Client, names ...string) ([]TopicRow, e
 	rows := []TopicRow{}
 	for _, name := range known {
 		d := details[name]
-		t := TopicRow{Name: name, ID: TopicID(d.ID), Internal: d.IsInternal, Replicas: d.Partitions.NumReplicas()}
+		t := TopicRow{Name: name, ID: TopicID(d.ID), Internal: d.IsInternal, Replicas: len(d.Partitions[0].Replicas)}
 		for _, p := range d.Partitions.Sorted() {
 			row := PartitionRow{Partition: p.Partition, Leader: p.Leader, Epoch: p.LeaderEpoch, Replicas: p.Replicas, InSync: p.ISR, Start: -1, End: -1}
 			if o, ok := starts.Lookup(name, p.Partition); ok && o.Err == nil {
@@ -193,7 +205,7 @@ func PrintTopicList(cmd *cobra.Command, broker *BrokerFlags, form string, intern
 		}
 		var rows [][]string
 		for _, t := range all {
-			rows = append(rows, []string{t.Name, fmt.Sprint(len(t.Partitions)), fmt.Sprint(t.Replicas), sumText(t.Records(), t.OffsetsUnknown)})
+			rows = append(rows, []string{t.Name, fmt.Sprint(len(t.Partitions)), t.replicasText(), sumText(t.Records(), t.OffsetsUnknown)})
 		}
 		if slices.ContainsFunc(all, func(t TopicRow) bool { return t.OffsetsUnknown }) {
 			cmd.PrintErrln("warning: some offsets are unknown (-) or incomplete (+); see sluice topic describe NAME")
@@ -258,7 +270,7 @@ func AddConfigs(ctx context.Context, c *kadm.Client, to []TopicRow, all bool) er
 }
 
 func writeTopic(w io.Writer, t TopicRow) error {
-	_, _ = fmt.Fprintf(w, "topic %s, id %s, %d partitions, %d replicas\n", t.Name, t.ID, len(t.Partitions), t.Replicas)
+	_, _ = fmt.Fprintf(w, "topic %s, id %s, %d partitions, %s replicas\n", t.Name, t.ID, len(t.Partitions), t.replicasText())
 	for _, k := range slices.Sorted(maps.Keys(t.Configs)) {
 		_, _ = fmt.Fprintf(w, "  %s=%s\n", k, terminal.Escape(t.Configs[k]))
 	}
