@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -270,9 +271,19 @@ func (l *Leaders) Nearest(ref partition.Ref, rack string) int32 {
 	if l.env.Settings.Rack == rack {
 		return -1
 	}
-	image := l.catalog.image()
+	image, id := l.catalog.image(), ref.ID()
+	t, ok := image.Topic(id.Topic)
+	if !ok || int(id.Index) >= len(t.Partitions) {
+		return -1
+	}
+	listed := t.Partitions[id.Index].Listed()
 	var near []int32
 	for _, n := range ref.InSync() {
+		// Java's consumer goes only to a replica that Metadata lists. Sent to a third voter,
+		// it would ask the leader again for ever, and get no record.
+		if !slices.Contains(listed, int32(n)) {
+			continue
+		}
 		if at, ok := image.Broker(int32(n)); ok && at.Rack == rack && at.Host != "" && l.Reachable(image, at.Node) {
 			near = append(near, at.Node)
 		}
@@ -280,5 +291,5 @@ func (l *Leaders) Nearest(ref partition.Ref, rack string) int32 {
 	if len(near) == 0 {
 		return -1
 	}
-	return near[int(ref.ID().Index)%len(near)]
+	return near[int(id.Index)%len(near)]
 }

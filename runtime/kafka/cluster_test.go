@@ -335,6 +335,39 @@ func TestReadersAreServedByTheReplicaInTheirRack(t *testing.T) {
 	}
 }
 
+// Java's consumer asks the leader again if it is sent to a broker that Metadata does not list as a replica.
+func TestAReaderInTheRackOfAThirdVoterIsServedByTheLeader(t *testing.T) {
+	tier.Slow(t)
+	c := startNodes(t, "a", "b", "c")
+	c.topic("orders", 1, 2)
+	if err := c.kgo(kgo.DefaultProduceTopic("orders")).ProduceSync(c.within(), kgo.StringRecord("x")).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	var listed kadm.PartitionDetail
+	c.eventually("a listed replica leads, and the third voter is in sync", func() bool {
+		topics, err := c.admin().ListTopics(c.within(), "orders")
+		listed = topics["orders"].Partitions[0]
+		if err != nil || len(listed.Replicas) != 2 || listed.Err != nil {
+			return false
+		}
+		_, _, inSync, _ := c.Nodes[listed.Leader].Leaders.Leadership(partition.ID{Topic: "orders"})
+		return len(inSync) == 3
+	})
+	for near := range c.Nodes {
+		req := fetchRequest("orders", [16]byte{}, 0, 0)
+		req.Rack = string('a' + near - 1)
+		got := on[*kmsg.FetchResponse](c.at(listed.Leader), 12, req).Topics[0].Partitions[0]
+		want := int32(-1)
+		if near != listed.Leader && slices.Contains(listed.Replicas, near) {
+			want = near
+		}
+		if got.PreferredReadReplica != want || (len(got.RecordBatches) > 0) != (want < 0) {
+			t.Errorf("replicas %v, leader %d: a reader beside %d gets %d bytes and is sent to %d, want %d",
+				listed.Replicas, listed.Leader, near, len(got.RecordBatches), got.PreferredReadReplica, want)
+		}
+	}
+}
+
 func TestAPartitionMovesUnderItsClients(t *testing.T) {
 	tier.Long(t)
 	c := startNodes(t, "", "", "")
