@@ -119,7 +119,7 @@ var TestedClients = []TestedClient{
 	},
 	{
 		Name: "Kafka Streams", Version: "4.4.0",
-		Runs: "252 of [its own 357 cluster tests](../../e2e/kafkasuite/README.md). 241 pass, 10 need Kafka's JVM, internals or compiler, and 1 expects Kafka's wording of an error",
+		Runs: "253 of [its own 357 cluster tests](../../e2e/kafkasuite/README.md). 241 pass, 11 need Kafka's JVM, internals or compiler, and 1 expects Kafka's wording of an error",
 	},
 	{
 		Name: "Python `kafka-python`", Version: "2.0.2, 2.3.2, 3.0.11",
