@@ -265,8 +265,8 @@ func (l *Leaders) ControllerNode() int32 {
 	return node
 }
 
-// Nearest is the replica in a rack that a reader in it is better served by than by
-// this node, which leads; -1: none.
+// Nearest is the in-sync replica to which this node, the leader, sends a consumer in rack.
+// It is never a third voter. -1 means that this node serves the consumer itself.
 func (l *Leaders) Nearest(ref partition.Ref, rack string) int32 {
 	if l.env.Settings.Rack == rack {
 		return -1
