@@ -34,14 +34,17 @@ jars() { mvn -q -B -f "$1" dependency:copy-dependencies -DincludeScope=runtime -
 
 listening() { (exec 3<>"/dev/tcp/127.0.0.1/$1") 2>/dev/null; }
 
-# free_port: prints an unused port, each once. The range lies below those of the Go
-# tests (check.FreePort) and of the kernel, so a port stays free while its server is down.
+# free_port: prints an unused port of this run's block, each once.
 free_port() {
   local port
-  while port=$((10000 + RANDOM % 10000)); do
-    grep -qsx "$port" ports || listening "$port" || break
+  port=$(tail -n 1 ports 2>/dev/null) || port=$((first_port - 1))
+  while ((++port < first_port + block_ports)); do
+    if ! listening "$port"; then
+      echo "$port" | tee -a ports
+      return
+    fi
   done
-  echo "$port" | tee -a ports
+  fail "no port is free from $first_port to $((first_port + block_ports - 1))"
 }
 
 # serve SERVER COMMAND...: starts a server, with its output in SERVER.log. A restart
@@ -89,6 +92,24 @@ ready() {
   cat peer.json
 }
 
+# reserve_ports: sets first_port to a block of ports, which a lock keeps for this run until it
+# ends. A port looks free until its server has bound it, seconds later for a JVM, and again while
+# the server is down: without the lock, a peer beside this one could take it then. The blocks lie
+# below the ports of the Go tests (package freeport) and of the kernel.
+block_ports=50
+reserve_ports() {
+  local blocks=200 start=$RANDOM i lock
+  command -v flock >/dev/null || fail "flock is missing; install util-linux"
+  mkdir -p "$SLUICE_PEERS/.ports"
+  for ((i = 0; i < blocks; i++)); do
+    first_port=$((10000 + (start + i) % blocks * block_ports))
+    exec {lock}>"$SLUICE_PEERS/.ports/$first_port"
+    if flock -n "$lock"; then return; fi
+    exec {lock}>&-
+  done
+  fail "all $blocks blocks of ports are taken; stop some peers"
+}
+
 kill_server() {
   local pid
   pid=$(cat "$1.pid")
@@ -122,6 +143,7 @@ run:3)
   [ ! -e peer.json ] || fail "$dir holds an earlier run; give a new directory"
   trap kill_servers EXIT
   trap 'exit 0' TERM INT HUP
+  reserve_ports
   run
   while :; do sleep 1; done
   ;;
