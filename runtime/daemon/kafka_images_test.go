@@ -3,11 +3,11 @@ package daemon_test
 import (
 	"context"
 	"fmt"
-	"net"
 	"testing"
 
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/client/zookeeper/zktest"
+	"github.com/sluicehq/sluice/internal/load/freeport"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/daemon"
 )
@@ -45,12 +45,11 @@ func TestAStandaloneBrokerRestartsForOneThatComesLater(t *testing.T) {
 	zooKeeper := zktest.Start(t)
 	run := func(id int) <-chan string {
 		o := imageOptions(t, t.TempDir(), fmt.Sprint("KAFKA_BROKER_ID=", id), "KAFKA_ZOOKEEPER_CONNECT="+zooKeeper.Addr, "KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:0")
-		port, err := net.Listen("tcp", "127.0.0.1:0")
+		addr, err := freeport.Addr()
 		if err != nil {
 			t.Fatal(err)
 		}
-		o.Config.ServerProperties.Discovery.Listen = port.Addr().String()
-		_ = port.Close()
+		o.Config.ServerProperties.Discovery.Listen = addr
 		clusterIDs, ended := make(chan string, 2), make(chan error, 1)
 		o.OnReady = func(d *daemon.Daemon) { clusterIDs <- d.Node().ClusterID() }
 		ctx, stop := context.WithCancel(context.Background())

@@ -19,6 +19,7 @@ import (
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/client/zookeeper/zktest"
+	"github.com/sluicehq/sluice/internal/load/freeport"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
@@ -89,11 +90,10 @@ func TestOffsetsFromZooKeeper(t *testing.T) {
 	}
 	zk := zktest.Start(t)
 	zk.Set("/k/brokers/ids/1", `{"endpoints":["PLAINTEXT://`+broker+`"]}`)
-	gone, err := net.Listen("tcp", "127.0.0.1:0")
+	gone, err := freeport.Addr()
 	if err != nil {
 		t.Fatal(err)
 	}
-	_ = gone.Close()
 	for group, c := range map[string]struct {
 		values map[string]string
 		first  string
@@ -102,7 +102,7 @@ func TestOffsetsFromZooKeeper(t *testing.T) {
 		"committed": {nil, "b"},
 		"off":       {map[string]string{"migrateZookeeperOffsets": "false"}, "a"},
 		"named":     {map[string]string{"kafka.bootstrap.servers": broker}, "c"},
-		"gone":      {map[string]string{"kafka.bootstrap.servers": broker, "zookeeperConnect": gone.Addr().String()}, "a"},
+		"gone":      {map[string]string{"kafka.bootstrap.servers": broker, "zookeeperConnect": gone}, "a"},
 	} {
 		t.Run(group, func(t *testing.T) {
 			t.Parallel()
@@ -132,12 +132,11 @@ func TestLatestWaitsForTheOffsetsInZooKeeper(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer fake.Close()
-	gone, err := net.Listen("tcp", "127.0.0.1:0")
+	gone, err := freeport.Addr()
 	if err != nil {
 		t.Fatal(err)
 	}
-	_ = gone.Close()
-	config := zooKeeperConfig(t, map[string]string{"kafka.bootstrap.servers": fake.ListenAddrs()[0], "zookeeperConnect": gone.Addr().String()})
+	config := zooKeeperConfig(t, map[string]string{"kafka.bootstrap.servers": fake.ListenAddrs()[0], "zookeeperConnect": gone})
 	config.Reset = "latest"
 	consumer := kafkaclient.NewConsumer(config)
 	var running task.Group

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/internal/client/hbase/hbasetest"
 	"github.com/sluicehq/sluice/internal/client/zookeeper"
 	"github.com/sluicehq/sluice/internal/encoding/pb"
+	"github.com/sluicehq/sluice/internal/load/freeport"
 )
 
 func start(t *testing.T) (*hbasetest.Cluster, *Client) {
@@ -117,11 +117,10 @@ func TestALargeWriteGoesInBoundedCalls(t *testing.T) {
 
 func TestAFailureNamesItsCauseAndRejectsNothing(t *testing.T) {
 	tier.Medium(t)
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	closed, err := freeport.Addr()
 	if err != nil {
 		t.Fatal(err)
 	}
-	_ = listener.Close()
 	for want, test := range map[string]struct {
 		faults hbasetest.Faults
 		change func(*Config)
@@ -131,7 +130,7 @@ func TestAFailureNamesItsCauseAndRejectsNothing(t *testing.T) {
 		`no column family "f"`:        {faults: hbasetest.Faults{Family: "other"}},
 		"no response within 200ms":    {hbasetest.Faults{Silent: true}, func(c *Config) { c.Timeout = 200 * time.Millisecond }},
 		"correct znodeParent":         {change: func(c *Config) { c.ZnodeParent = "/other" }},
-		"no ZooKeeper server answers": {change: func(c *Config) { c.ZooKeeper = zookeeper.Ensemble{listener.Addr().String()} }},
+		"no ZooKeeper server answers": {change: func(c *Config) { c.ZooKeeper = zookeeper.Ensemble{closed} }},
 	} {
 		cluster, c := start(t)
 		if cluster.SetFaults(test.faults); test.change != nil {

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/load/freeport"
 )
 
 // The tests here give the same krb5.conf to a Client and to MIT's kinit and kvno.
@@ -49,11 +51,10 @@ func (k realKDC) appendTo(t *testing.T, file, text string) {
 
 func TestListsOfKDCsWorkAsForKinit(t *testing.T) {
 	k := startKDC(t)
-	silent, dead := must(net.ListenPacket("udp", "127.0.0.1:0")), must(net.ListenPacket("udp", "127.0.0.1:0"))
+	silent, dead := must(net.ListenPacket("udp", "127.0.0.1:0")), must(freeport.Addr())
 	defer func() { _ = silent.Close() }()
-	_ = dead.Close()
 	_, port, _ := net.SplitHostPort(k.Values["address"])
-	fill := strings.NewReplacer("LIVE", k.Values["address"], "PORT", port, "SILENT", silent.LocalAddr().String(), "DEAD", dead.LocalAddr().String())
+	fill := strings.NewReplacer("LIVE", k.Values["address"], "PORT", port, "SILENT", silent.LocalAddr().String(), "DEAD", dead)
 	for relations, ok := range map[string]bool{
 		"kdc = localhost:PORT":                       true,
 		"kdc = [127.0.0.1]:PORT":                     true,

@@ -1,4 +1,4 @@
-// Package freeport hands out loopback ports for servers that are started as child processes.
+// Package freeport hands out loopback ports that stay free until their server binds them.
 package freeport
 
 import (

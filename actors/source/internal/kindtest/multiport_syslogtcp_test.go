@@ -3,7 +3,6 @@ package kindtest_test
 import (
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"strconv"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
+	"github.com/sluicehq/sluice/internal/load/freeport"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -25,12 +25,12 @@ func TestMultiportSyslogTCP(t *testing.T) {
 
 func TestEachPortHasItsCharacterSet(t *testing.T) {
 	var ports []string
-	// From below the ports that the system gives to others by itself.
-	for port := 10_000 + rand.IntN(9_000); len(ports) < 2; port++ {
-		if l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port)); err == nil {
-			l.Close()
-			ports = append(ports, strconv.Itoa(port))
+	for range 2 {
+		port, err := freeport.Port()
+		if err != nil {
+			t.Fatal(err)
 		}
+		ports = append(ports, strconv.Itoa(port))
 	}
 	var out sourcetest.Out
 	src, _ := kindtest.Running(t, "multiport_syslogtcp", &out, "ports", strings.Join(ports, " "), "portHeader", "port", "charset.port."+ports[1], "ISO-8859-1")

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 	"github.com/sluicehq/sluice/e2e/peers"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/load/freeport"
 )
 
 // database is a real server.
@@ -204,12 +205,11 @@ func (d *database) verifies(t *testing.T) {
 }
 
 func closedAddress(t *testing.T) string {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	addr, err := freeport.Addr()
 	if err != nil {
 		t.Fatal(err)
 	}
-	_ = ln.Close()
-	return ln.Addr().String()
+	return addr
 }
 
 func (d *database) timesOut(t *testing.T) {

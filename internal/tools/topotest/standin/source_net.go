@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"math/rand/v2"
 	"net"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/load/freeport"
 	"github.com/sluicehq/sluice/internal/task"
 )
 
@@ -22,33 +22,11 @@ const loopback = "127.0.0.1"
 // callTimeout bounds one call to a source, such as one of a paused node.
 const callTimeout = 30 * time.Second
 
-// freePort finds a port below the ephemeral range, where no outgoing connection takes it
-// while its node is down.
+// freePort is a loopback port that no other run of sluice test takes, also while its node is down.
 func (c *component) freePort() string {
-	const first, count, tries = 10000, 9000, 1000
-	var err error
-	for range tries {
-		port := first + rand.IntN(count)
-		if err = probe(port); err == nil && !c.r.ports[port] {
-			c.r.ports[port] = true
-			return strconv.Itoa(port)
-		}
-	}
-	c.ok(errors.Join(errors.New("no free port on loopback"), err))
-	return "0"
-}
-
-func probe(port int) error {
-	address := net.JoinHostPort(loopback, strconv.Itoa(port))
-	tcp, err := net.Listen("tcp", address)
-	if err != nil {
-		return err
-	}
-	udp, err := net.ListenPacket("udp", address)
-	if err == nil {
-		err = udp.Close()
-	}
-	return errors.Join(err, tcp.Close())
+	port, err := freeport.Port()
+	c.ok(err)
+	return strconv.Itoa(port)
 }
 
 // listen moves a source to a free port on loopback, and returns its address.

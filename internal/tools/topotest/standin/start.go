@@ -22,7 +22,6 @@ type rewriter struct {
 	Options
 	out        *Topology
 	components []*component
-	ports      map[int]bool // that are given out
 	kafka      *kafkaPlan
 	real       rehearsal.Sinks
 }
@@ -39,7 +38,7 @@ func Start(o Options) (*Topology, error) {
 	if strings.ContainsAny(o.Dir, "%*?,") { // they mean something in the properties that will hold it
 		return nil, fmt.Errorf("the scratch directory %s has one of %% * ? , in its name; set TMPDIR to another", o.Dir)
 	}
-	r := &rewriter{Options: o, out: &Topology{Original: original}, ports: map[int]bool{}, real: rehearsal.Sinks{}}
+	r := &rewriter{Options: o, out: &Topology{Original: original}, real: rehearsal.Sinks{}}
 	if err := r.rewrite(); err != nil {
 		return nil, errors.Join(err, r.out.Close())
 	}
