@@ -7,6 +7,7 @@
 #   peers.sh start DIR SERVER   start that server again
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
+block_ports=50 # for each run; see reserve_ports
 
 fail() {
   echo "peers.sh: $*" >&2
@@ -96,7 +97,6 @@ ready() {
 # ends. A port looks free until its server has bound it, seconds later for a JVM, and again while
 # the server is down: without the lock, a peer beside this one could take it then. The blocks lie
 # below the ports of the Go tests (package freeport) and of the kernel.
-block_ports=50
 reserve_ports() {
   local blocks=200 start=$RANDOM i lock
   command -v flock >/dev/null || fail "flock is missing; install util-linux"
