@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
-	"github.com/sluicehq/sluice/actors/channel/channeltest"
+	"github.com/sluicehq/sluice/actors/internal/channeltest"
 	"github.com/sluicehq/sluice/actors/supervise"
-	"github.com/sluicehq/sluice/e2e/peers"
-	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/testing/peers"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/flume"

@@ -3,7 +3,7 @@ package agent_test
 import (
 	"testing"
 
-	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 func TestTheRareChannelsRunAsTheCommonOnes(t *testing.T) {

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/channel/channeltest"
-	"github.com/sluicehq/sluice/actors/thriftrpc"
-	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/actors/internal/channeltest"
+	"github.com/sluicehq/sluice/internal/flumerpc/thriftrpc"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/agent"
-	"github.com/sluicehq/sluice/actors/channel/channeltest"
-	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/actors/internal/channeltest"
 	"github.com/sluicehq/sluice/internal/pipeline/stopreport"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 func TestTheRowFilesOfARemovedSinkAreReportedAndHeldUntilItIsBack(t *testing.T) {

@@ -3,7 +3,7 @@ package agent_test
 import (
 	"testing"
 
-	"github.com/sluicehq/sluice/actors/channel/channeltest"
+	"github.com/sluicehq/sluice/actors/internal/channeltest"
 )
 
 func TestASilentChannelKeepsItsCounts(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/java/charsets"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 

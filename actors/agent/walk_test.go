@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
-	"github.com/sluicehq/sluice/actors/channel/channeltest"
-	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/actors/internal/channeltest"
 	"github.com/sluicehq/sluice/internal/client/hbase/hbasetest"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/flume"
 	"github.com/sluicehq/sluice/topologies/kinds"

@@ -6,7 +6,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/sluicehq/sluice/actors/ask"
+	"github.com/sluicehq/sluice/internal/ask"
 )
 
 // Actor is the supervisor of a node's controller, partitions, coordinators and loops.

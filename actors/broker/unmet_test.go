@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/broker/brokertest"
-	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 func TestAMajorityOnSnapshotsIsRecognizedAfterItHasRunAndRestarted(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/channel/channeltest"
+	"github.com/sluicehq/sluice/actors/internal/channeltest"
 )
 
 func TestLingeringEndsWithAFullBatchAndHoldsUpNoSource(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/internal/finish"
+	"github.com/sluicehq/sluice/internal/ask"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )

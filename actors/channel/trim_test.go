@@ -4,7 +4,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/sluicehq/sluice/actors/channel/channeltest"
+	"github.com/sluicehq/sluice/actors/internal/channeltest"
 )
 
 func TestADrainedFileChannelKeepsNothingInItsLog(t *testing.T) {

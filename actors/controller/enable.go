@@ -10,7 +10,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/sluicehq/sluice/actors/ask"
+	"github.com/sluicehq/sluice/internal/ask"
 	"github.com/sluicehq/sluice/internal/task"
 )
 

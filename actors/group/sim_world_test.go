@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicehq/sluice/actors/sim"
+	"github.com/sluicehq/sluice/actors/internal/sim"
 )
 
 // plant is a fault that a test plants, to see that the simulation finds it.

@@ -6,7 +6,8 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 func TestALeaderWhoseActorIsDownReleasesItsProducersAndIsReplaced(t *testing.T) {
@@ -32,7 +33,10 @@ func TestALeaderWhoseActorIsDownReleasesItsProducersAndIsReplaced(t *testing.T) 
 	if err != nil {
 		t.Error(err)
 	}
-	c.until("the actor is down", func() bool { return len(lead.tree.Failing(r.PID().Id)) > 0 })
+	c.until("the actor is down", func() bool {
+		part, err := lead.tree.Get(r.PID().Id)
+		return err == nil && (part.State == supervise.Backoff || part.State == supervise.Failed)
+	})
 	c.wires.mu.Unlock()
 	send()
 

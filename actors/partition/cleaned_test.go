@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/testing/storetest"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
-	"github.com/sluicehq/sluice/persistence/storetest"
 )
 
 func TestADeletedKeyDoesNotReturnWithAReplica(t *testing.T) {

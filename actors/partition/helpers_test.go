@@ -15,9 +15,9 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/partition/partitiontest"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/testing/storetest"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
-	"github.com/sluicehq/sluice/persistence/storetest"
 )
 
 func TestMain(m *testing.M) {

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/sluicehq/sluice/actors/internal/sim"
 	"github.com/sluicehq/sluice/actors/partition/internal/mirror"
-	"github.com/sluicehq/sluice/actors/sim"
-	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )

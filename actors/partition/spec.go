@@ -11,7 +11,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/sluicehq/sluice/actors/clock"
+	"github.com/sluicehq/sluice/actors/internal/clock"
 	"github.com/sluicehq/sluice/actors/partition/internal/recovery"
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/actors/supervise"

@@ -4,9 +4,9 @@ import (
 	"maps"
 	"testing"
 
-	"github.com/sluicehq/sluice/actors/sim"
-	"github.com/sluicehq/sluice/e2e/tier"
-	"github.com/sluicehq/sluice/e2e/totals"
+	"github.com/sluicehq/sluice/actors/internal/sim"
+	"github.com/sluicehq/sluice/internal/testing/tier"
+	"github.com/sluicehq/sluice/internal/testing/totals"
 	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence/record"
 )

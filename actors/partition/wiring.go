@@ -7,7 +7,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/sluicehq/sluice/actors/clock"
+	"github.com/sluicehq/sluice/actors/internal/clock"
 	"github.com/sluicehq/sluice/actors/internal/producers"
 	"github.com/sluicehq/sluice/actors/partition/internal/members"
 	"github.com/sluicehq/sluice/actors/partition/internal/mirror"

@@ -9,10 +9,10 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/sluicehq/sluice/actors/internal/sim"
 	"github.com/sluicehq/sluice/actors/replica"
-	"github.com/sluicehq/sluice/actors/sim"
-	"github.com/sluicehq/sluice/e2e/tier"
-	"github.com/sluicehq/sluice/e2e/totals"
+	"github.com/sluicehq/sluice/internal/testing/tier"
+	"github.com/sluicehq/sluice/internal/testing/totals"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 

@@ -13,9 +13,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/internal/testing/storetest"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
-	"github.com/sluicehq/sluice/persistence/storetest"
 )
 
 func TestMain(m *testing.M) {

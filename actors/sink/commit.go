@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/internal/runloop"
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/internal/ask"
 	"github.com/sluicehq/sluice/internal/task"
 )
 

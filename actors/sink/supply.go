@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/internal/topicreader"
+	"github.com/sluicehq/sluice/internal/ask"
 )
 
 // supply is where one run of a sink takes its records and commits them with its state.

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"maps"
 
-	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/internal/topicreader"
 	"github.com/sluicehq/sluice/actors/sink/internal/rewrite"
+	"github.com/sluicehq/sluice/internal/ask"
 )
 
 // topicSupply is the supply of a channel of type topic. A run has one session, and ends

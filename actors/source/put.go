@@ -6,8 +6,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/channel"
+	"github.com/sluicehq/sluice/internal/ask"
 	"github.com/sluicehq/sluice/persistence"
 )
 

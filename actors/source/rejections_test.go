@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/channel"
-	"github.com/sluicehq/sluice/actors/channel/channeltest"
+	"github.com/sluicehq/sluice/actors/internal/channeltest"
 	"github.com/sluicehq/sluice/actors/source"
 )
 

@@ -35,8 +35,10 @@ func TestUnhealthyNamesActorsThatAreStuckDownOrCrashLooping(t *testing.T) {
 			for range seconds {
 				time.Sleep(time.Second)
 				got = ""
-				for _, a := range tree.Unhealthy("worker") {
-					got += a.Why
+				for _, p := range tree.Check() {
+					if p.Cause != supervise.Stalled && p.Under("worker") {
+						got += p.Why
+					}
 				}
 			}
 			if !strings.HasPrefix(got, want) || want == "" && got != "" {

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/txn"
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/membudget"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 func TestWithoutMemoryNewIDsWaitAndOnlyLongIdleOnesExpire(t *testing.T) {

@@ -14,11 +14,11 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/producers"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/txn"
-	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/testing/storetest"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
-	"github.com/sluicehq/sluice/persistence/storetest"
 )
 
 func TestACommitAfterAPowerCutCoversNoOtherTransaction(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicehq/sluice/actors/sim"
+	"github.com/sluicehq/sluice/actors/internal/sim"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/load/freeport"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 func TestClientsMayTryTopicsOfTheirOwnWithTheDemo(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// clientPackages, below cmd/sluice/internal or internal/tools, run in a command's own
+// clientPackages, below cmd/sluice/internal, run in a command's own
 // process and never in a node. A panic there ends the command.
 var clientPackages = []string{
 	"avroclient", "bench", "capacity", "chaoscmd", "cli", "demo", "kafkaclient", "localnode",
@@ -39,15 +39,13 @@ func TestEveryGoroutineHasAnOwner(t *testing.T) {
 
 func runsInANode(file string) bool {
 	dir := path.Dir(file)
-	for _, parent := range []string{"cmd/sluice/internal/", tools + "/"} {
-		below, ok := strings.CutPrefix(dir, parent)
-		top, _, _ := strings.Cut(below, "/")
-		if ok && slices.Contains(clientPackages, top) {
-			return false
-		}
+	below, ok := strings.CutPrefix(dir, "cmd/sluice/internal/")
+	top, _, _ := strings.Cut(below, "/")
+	if ok && slices.Contains(clientPackages, top) {
+		return false
 	}
-	forTests := strings.HasSuffix(file, "_test.go") || strings.HasSuffix(dir, "test") || strings.HasPrefix(file, "e2e/")
-	return !forTests && dir != "internal/task"
+	isTest := strings.HasSuffix(file, "_test.go") || forTests(dir) || strings.HasPrefix(file, "e2e/")
+	return !isTest && dir != "internal/task"
 }
 
 // unowned returns the go statements of file, and the calls that amount to one, that do not

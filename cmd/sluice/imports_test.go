@@ -23,23 +23,14 @@ var mayImport = map[string][]string{
 	"e2e":         {"internal"},
 }
 
-// tools is built on the runtime, and so has the place of cmd in the layers. Only cmd imports it.
-const tools = "internal/tools"
-
 // forTests reports whether only tests may import the package: sinktest, brokertest and the like.
 func forTests(pkg string) bool {
-	return strings.HasSuffix(pkg, "test") && pkg != tools+"/topotest"
+	return strings.HasPrefix(pkg, "internal/testing/") || strings.HasSuffix(pkg, "test") && pkg != "cmd/sluice/internal/topotest"
 }
 
 func importAllowed(pkg, imported string) bool {
 	folder, _, _ := strings.Cut(pkg, "/")
 	within := func(dir string) bool { return strings.HasPrefix(imported+"/", dir+"/") }
-	if strings.HasPrefix(pkg, tools+"/") {
-		return !forTests(imported) && slices.ContainsFunc(mayImport["cmd"], within)
-	}
-	if within(tools) {
-		return folder == "cmd"
-	}
 	return forTests(pkg) || !forTests(imported) && (within(folder) || slices.ContainsFunc(mayImport[folder], within))
 }
 
@@ -76,8 +67,8 @@ func TestOnlyTheCodecTableImportsCompressionLibraries(t *testing.T) {
 func TestTheLayersRefuseImportsThatGoUp(t *testing.T) {
 	for pkg, imported := range map[string]string{
 		"internal/backoff": "persistence", "persistence": "topologies", "topologies/load": "persistence/segment",
-		"actors/sink": "runtime/node", "runtime/node": "actors/sink/sinktest", "cmd/sluice": "e2e/tier", "other": "internal/task",
-		"runtime/admin": "internal/tools/kubernetes", "internal/tools/topotest": "cmd/sluice/internal/cli",
+		"actors/sink": "runtime/node", "runtime/node": "actors/sink/sinktest", "cmd/sluice": "internal/testing/tier", "other": "internal/task",
+		"runtime/admin": "cmd/sluice/internal/kubernetes", "internal/pipeline/filter": "runtime/admin",
 	} {
 		if importAllowed(pkg, imported) {
 			t.Errorf("%s may import %s", pkg, imported)

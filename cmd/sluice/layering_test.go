@@ -14,7 +14,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 const (
@@ -121,14 +121,14 @@ func TestNoActorHasALock(t *testing.T) {
 	})
 }
 
-// Protoactor's futures race when they time out; actors/ask waits instead.
+// Protoactor's futures race when they time out; internal/ask waits instead.
 func TestNobodyUsesProtoactorsFutures(t *testing.T) {
 	sources(t, func(path string, file *ast.File, at func(ast.Node) token.Position) {
 		if importName(file, protoactor+"/actor") == "" {
 			return
 		}
 		selected(file, "", []string{"RequestFuture", "NewFuture", "AwaitFuture", "ReenterAfter", "StopFuture", "PoisonFuture"}, func(s *ast.SelectorExpr) {
-			t.Errorf("%s: %s is a future of protoactor; ask with actors/ask", at(s), s.Sel.Name)
+			t.Errorf("%s: %s is a future of protoactor; ask with internal/ask", at(s), s.Sel.Name)
 		})
 	})
 }

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/encoding/compression"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 // What flume-ng avro-client sends, sluice's sends too: a file, a directory, standard

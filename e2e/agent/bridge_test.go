@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
-	"github.com/sluicehq/sluice/e2e/tier"
-	"github.com/sluicehq/sluice/e2e/totals"
+	"github.com/sluicehq/sluice/internal/testing/tier"
+	"github.com/sluicehq/sluice/internal/testing/totals"
 )
 
 // bridge is an agent that writes the lines of a log into a topic of its own

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
-	"github.com/sluicehq/sluice/e2e/tier"
-	"github.com/sluicehq/sluice/e2e/totals"
+	"github.com/sluicehq/sluice/internal/testing/tier"
+	"github.com/sluicehq/sluice/internal/testing/totals"
 )
 
 // failing lets the next call of a running node fail with EIO, once, and waits for that call.

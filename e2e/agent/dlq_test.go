@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
-	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 const dlqConf = `a.sources = r

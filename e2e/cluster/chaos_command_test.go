@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
-	"github.com/sluicehq/sluice/e2e/tier"
-	"github.com/sluicehq/sluice/e2e/totals"
+	"github.com/sluicehq/sluice/internal/testing/tier"
+	"github.com/sluicehq/sluice/internal/testing/totals"
 )
 
 // chaosFaults lists the faults that m knows of, as "summary @ nodes".

@@ -3,8 +3,8 @@ package cluster
 import (
 	"testing"
 
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/client/stall/stalltest"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 func TestHostsOnThinLinksTakeARolloutAndDeliverEveryLineOnce(t *testing.T) {

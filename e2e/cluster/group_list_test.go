@@ -15,8 +15,8 @@ import (
 
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/e2e/internal/harness"
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/kafka/coordwait"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 // coordinators is the number of partitions of their topics. Names that differ in a last digit give each one.

@@ -15,8 +15,8 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/client/s3/s3test"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 // hangingBucket returns a bucket that answers nothing while it is down. It sets variables of the process.

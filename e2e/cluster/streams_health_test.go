@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
-	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 // joinWords joins the streams group words, which reads the topic lines and wants five replicas of its changelog.

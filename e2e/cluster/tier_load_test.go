@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
-	"github.com/sluicehq/sluice/e2e/totals"
+	"github.com/sluicehq/sluice/internal/testing/totals"
 	"github.com/sluicehq/sluice/internal/tierstore"
 )
 
@@ -26,7 +26,7 @@ const (
 )
 
 // bulkLoad writes numbered records that do not compress, and checks them as a stream: the
-// checker of e2e/check keeps what it reads.
+// checker of e2e/internal/check keeps what it reads.
 type bulkLoad struct {
 	*harness.Cluster
 	topic      string

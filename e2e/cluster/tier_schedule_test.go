@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/client/s3/s3test"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 // fakeS3Node sets the environment, so its tests are not parallel.

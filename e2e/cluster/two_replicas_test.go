@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
-	"github.com/sluicehq/sluice/e2e/tier"
-	"github.com/sluicehq/sluice/e2e/totals"
+	"github.com/sluicehq/sluice/internal/testing/tier"
+	"github.com/sluicehq/sluice/internal/testing/totals"
 )
 
 var (

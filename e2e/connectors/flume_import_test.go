@@ -16,7 +16,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
-	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 // flumeFixture has the channels that Flume 1.11 wrote in TestImportDeliversWhatRealFlumeWould.

@@ -12,8 +12,8 @@ import (
 	_ "github.com/lib/pq"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
-	"github.com/sluicehq/sluice/e2e/peers"
-	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/testing/peers"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 func openDatabase(t *testing.T, p *peers.Peer) *sql.DB {

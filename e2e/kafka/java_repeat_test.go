@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
-	"github.com/sluicehq/sluice/e2e/peers"
+	"github.com/sluicehq/sluice/internal/testing/peers"
 )
 
 func TestJavaAndLibrdkafkaRepeatATransactionThatLostRecords(t *testing.T) {

@@ -3,7 +3,7 @@ package kafka
 import (
 	"testing"
 
-	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 func TestAnACLThatIsWithdrawnAtTheSourceGoesFromTheMirrors(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
-	"github.com/sluicehq/sluice/e2e/peers"
+	"github.com/sluicehq/sluice/internal/testing/peers"
 )
 
 // TestLinkBesideMirrorMaker measures, and asserts no speed. It is a test because the harness needs one.

@@ -13,10 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
-	"github.com/sluicehq/sluice/persistence/storetest"
+	"github.com/sluicehq/sluice/internal/testing/storetest"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 func (s *site) deploy(batchSize string) {

@@ -16,7 +16,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
-	"github.com/sluicehq/sluice/e2e/peers"
+	"github.com/sluicehq/sluice/internal/testing/peers"
 )
 
 // The folders of a Kafka checkout that the suite is built from.

@@ -16,10 +16,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/e2e/idp"
 	"github.com/sluicehq/sluice/e2e/internal/harness"
-	"github.com/sluicehq/sluice/e2e/peers"
-	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/testing/idp"
+	"github.com/sluicehq/sluice/internal/testing/peers"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 // The tests here run other clients' own tests of TLS, SASL and ACLs against sluice.

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/e2e/check"
-	"github.com/sluicehq/sluice/e2e/totals"
+	"github.com/sluicehq/sluice/e2e/internal/check"
 	"github.com/sluicehq/sluice/internal/load/checker"
+	"github.com/sluicehq/sluice/internal/testing/totals"
 )
 
 // writePause is how long most writers wait between two records. The test is about age, not throughput.

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/testing/parquettest"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 const lakeAgent = `version: 1

@@ -13,8 +13,8 @@ import (
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/internal/icebergtest"
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/testing/parquettest"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 const tablesAgent = `version: 1

@@ -18,7 +18,7 @@ import (
 // folder with a slash at its end, a file, or a package and one of its declarations or settings.
 var exemptions = map[string][]string{
 	"a timeout of one operation, or the backoff after it": {
-		"actors/ask lateMax",
+		"internal/ask lateMax",
 		"actors/sink/internal/file longestCall",
 		"actors/sink/internal/file openFiles",
 		"actors/source/internal/java defaultTimeout",
@@ -71,7 +71,7 @@ var exemptions = map[string][]string{
 		"actors/sink/internal/iceberg maxCommitInterval",
 		"actors/txn DefaultConfig",
 		"runtime/admin DeployWaitMax",
-		"runtime/chaos/fault.go",
+		"internal/chaos/fault.go",
 		"runtime/internal/fleet maxSoak",
 		"runtime/internal/fleet/edge maxThrottle",
 		"runtime/kafka fetchWaitMax",
@@ -112,7 +112,6 @@ var exemptions = map[string][]string{
 	},
 	"in a command, not in a node": {
 		"cmd/",
-		"internal/tools/",
 		"internal/load/measure/",
 	},
 	"the console's time axis, a fixed number of samples": {

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/sluicehq/sluice/runtime/internal/audit"
-	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+	"github.com/sluicehq/sluice/runtime/internal/security/audit"
+	"github.com/sluicehq/sluice/runtime/internal/security/httpauth"
 )
 
 // Errors of a request that is not served because of who sent it.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/sluicehq/sluice/runtime/admin/internal/access"
 	"github.com/sluicehq/sluice/runtime/admin/internal/paging"
-	"github.com/sluicehq/sluice/runtime/internal/audit"
-	"github.com/sluicehq/sluice/runtime/internal/httpauth"
+	"github.com/sluicehq/sluice/runtime/internal/security/audit"
+	"github.com/sluicehq/sluice/runtime/internal/security/httpauth"
 )
 
 // accessAPI has the handlers for users, ACLs and the audit log.

@@ -16,8 +16,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/socketpath"
 	"github.com/sluicehq/sluice/internal/text/servertext"
-	"github.com/sluicehq/sluice/runtime/internal/socketpath"
 	"github.com/sluicehq/sluice/runtime/storeplace"
 	"github.com/sluicehq/sluice/topologies"
 )

@@ -14,8 +14,8 @@ import (
 	"github.com/sluicehq/sluice/runtime/admin/internal/clusterstate"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
 	"github.com/sluicehq/sluice/runtime/internal/fleet/edge"
-	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+	"github.com/sluicehq/sluice/runtime/internal/security/httpauth"
 	"github.com/sluicehq/sluice/runtime/internal/verdict"
 	"github.com/sluicehq/sluice/topologies"
 )

@@ -17,7 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/internal/java/javalocale"
 	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/runtime/internal/httpauth"
+	"github.com/sluicehq/sluice/runtime/internal/security/httpauth"
 )
 
 // FlumePort is Flume's default for flume.monitoring.port.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+	"github.com/sluicehq/sluice/runtime/internal/security/httpauth"
 )
 
 // ErrNodeUnreachable is a request for another node that did not answer.

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/runtime/internal/httpauth"
+	"github.com/sluicehq/sluice/runtime/internal/security/httpauth"
 )
 
 // bodyMax bounds a request's body: a definition's files are within the limit of

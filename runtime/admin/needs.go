@@ -7,11 +7,11 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/runtime/admin/internal/agenttopics"
-	"github.com/sluicehq/sluice/runtime/internal/acl"
-	"github.com/sluicehq/sluice/runtime/internal/audit"
-	"github.com/sluicehq/sluice/runtime/internal/denial"
-	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+	"github.com/sluicehq/sluice/runtime/internal/security/acl"
+	"github.com/sluicehq/sluice/runtime/internal/security/audit"
+	"github.com/sluicehq/sluice/runtime/internal/security/denial"
+	"github.com/sluicehq/sluice/runtime/internal/security/httpauth"
 )
 
 // ACLs are declared in the needs column of a route, and route_acls.go has the declarations.

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"reflect"
 
-	"github.com/sluicehq/sluice/runtime/chaos"
+	"github.com/sluicehq/sluice/internal/chaos"
 )
 
 // The API has a Fault and a Status already.

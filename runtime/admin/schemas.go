@@ -12,8 +12,8 @@ import (
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/admin/internal/paging"
-	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 	"github.com/sluicehq/sluice/runtime/internal/registry/hosted"
+	"github.com/sluicehq/sluice/runtime/internal/security/httpauth"
 )
 
 // Schemas is a node's schema registry with its decoder.

@@ -7,7 +7,7 @@ import (
 	"net/http"
 
 	"github.com/sluicehq/sluice/persistence/encryption"
-	"github.com/sluicehq/sluice/runtime/internal/httpauth"
+	"github.com/sluicehq/sluice/runtime/internal/security/httpauth"
 	"github.com/sluicehq/sluice/runtime/internal/tier"
 	"github.com/sluicehq/sluice/runtime/internal/tier/tierapi"
 )

@@ -3,7 +3,7 @@ package config
 import (
 	"strings"
 
-	"github.com/sluicehq/sluice/runtime/internal/acl"
+	"github.com/sluicehq/sluice/runtime/internal/security/acl"
 )
 
 // enableACLs sets authorizer.class.name. It never turns off what that config turns on.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicehq/sluice/runtime/internal/sasl"
+	"github.com/sluicehq/sluice/runtime/internal/security/sasl"
 )
 
 const mechanismsKey = "sasl.enabled.mechanisms"

@@ -15,7 +15,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/daemon"
 	"github.com/sluicehq/sluice/runtime/deploy"
-	"github.com/sluicehq/sluice/runtime/internal/certs/certstest"
+	"github.com/sluicehq/sluice/runtime/internal/security/certs/certstest"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 

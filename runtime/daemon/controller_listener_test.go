@@ -14,12 +14,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/kafka/alpn"
 	"github.com/sluicehq/sluice/internal/kafka/nullable"
 	"github.com/sluicehq/sluice/internal/load/freeport"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/runtime/daemon"
-	"github.com/sluicehq/sluice/runtime/internal/certs/certstest"
+	"github.com/sluicehq/sluice/runtime/internal/security/certs/certstest"
 )
 
 const (

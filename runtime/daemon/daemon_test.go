@@ -16,7 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	sinkapi "github.com/sluicehq/sluice/actors/sink/api"
-	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/daemon"
 	"github.com/sluicehq/sluice/runtime/deploy"

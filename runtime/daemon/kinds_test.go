@@ -10,7 +10,7 @@ import (
 
 	sinkapi "github.com/sluicehq/sluice/actors/sink/api"
 	sourceapi "github.com/sluicehq/sluice/actors/source/api"
-	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/daemon"
 	"github.com/sluicehq/sluice/runtime/deploy"

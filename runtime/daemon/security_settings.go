@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/runtime/config"
-	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 	"github.com/sluicehq/sluice/runtime/internal/security"
+	"github.com/sluicehq/sluice/runtime/internal/security/httpauth"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
 

@@ -14,11 +14,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/load/freeport"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/daemon"
-	"github.com/sluicehq/sluice/runtime/internal/certs/certstest"
+	"github.com/sluicehq/sluice/runtime/internal/security/certs/certstest"
 )
 
 const securedProperties = `process.roles=broker,controller

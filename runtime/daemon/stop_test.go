@@ -9,8 +9,8 @@ import (
 
 	sinkapi "github.com/sluicehq/sluice/actors/sink/api"
 	sourceapi "github.com/sluicehq/sluice/actors/source/api"
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/runtime/component"
 	"github.com/sluicehq/sluice/runtime/daemon"
 	"github.com/sluicehq/sluice/runtime/deploy"

@@ -4,7 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 
-	"github.com/sluicehq/sluice/runtime/internal/audit"
+	"github.com/sluicehq/sluice/runtime/internal/security/audit"
 )
 
 // Digest is the SHA-256 of the definition's files, one after the other, as "sha256:HEX".

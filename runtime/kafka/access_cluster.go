@@ -3,7 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicehq/sluice/runtime/internal/acl"
+	"github.com/sluicehq/sluice/runtime/internal/security/acl"
 )
 
 func (r *request) mayOnCluster(op acl.Operation) bool { return r.may(op, acl.Cluster, acl.ClusterName) }

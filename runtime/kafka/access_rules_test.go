@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicehq/sluice/runtime/internal/acl"
-	"github.com/sluicehq/sluice/runtime/internal/audit"
+	"github.com/sluicehq/sluice/runtime/internal/security/acl"
+	"github.com/sluicehq/sluice/runtime/internal/security/audit"
 )
 
 // aclRules are the rules that take more than one request to show. Like aclCases, they run

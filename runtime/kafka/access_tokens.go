@@ -3,9 +3,9 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicehq/sluice/runtime/internal/acl"
-	"github.com/sluicehq/sluice/runtime/internal/delegation"
 	"github.com/sluicehq/sluice/runtime/internal/security"
+	"github.com/sluicehq/sluice/runtime/internal/security/acl"
+	"github.com/sluicehq/sluice/runtime/internal/security/delegation"
 )
 
 // onTokenOwner checks op on the owner of a new token. The resource's name is the whole principal.

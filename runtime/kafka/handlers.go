@@ -9,8 +9,8 @@ import (
 	"github.com/sluicehq/sluice/actors/consumer"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/runtime/internal/certs"
 	"github.com/sluicehq/sluice/runtime/internal/security"
+	"github.com/sluicehq/sluice/runtime/internal/security/certs"
 )
 
 // handlers serve the rows of apis.go, each the APIs of one subject.

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/kafka/kafkatag"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 // servesFrom creates a topic and commits a transaction to all its partitions, with a client that knows only node n.

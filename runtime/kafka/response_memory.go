@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicehq/sluice/runtime/internal/delegation"
+	"github.com/sluicehq/sluice/runtime/internal/security/delegation"
 )
 
 // What building and encoding a response takes, roughly.

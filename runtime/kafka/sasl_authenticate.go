@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/persistence/record"
-	"github.com/sluicehq/sluice/runtime/internal/sasl"
+	"github.com/sluicehq/sluice/runtime/internal/security/sasl"
 )
 
 const saslAuthenticateKey = 36

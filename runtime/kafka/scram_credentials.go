@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/runtime/internal/delegation"
-	"github.com/sluicehq/sluice/runtime/internal/sasl"
 	"github.com/sluicehq/sluice/runtime/internal/security"
+	"github.com/sluicehq/sluice/runtime/internal/security/delegation"
+	"github.com/sluicehq/sluice/runtime/internal/security/sasl"
 )
 
 // DescribeUserScramCredentials (50), version 0: the mechanisms and iterations of the

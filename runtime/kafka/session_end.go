@@ -5,8 +5,8 @@ import (
 	"net"
 	"time"
 
-	"github.com/sluicehq/sluice/runtime/internal/audit"
 	"github.com/sluicehq/sluice/runtime/internal/security"
+	"github.com/sluicehq/sluice/runtime/internal/security/audit"
 )
 
 // errWithdrawn closes a connection without the records that it has waited for.

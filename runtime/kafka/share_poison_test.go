@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/share"
-	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 const (

@@ -8,9 +8,9 @@ import (
 	"net"
 	"time"
 
-	"github.com/sluicehq/sluice/runtime/internal/audit"
-	"github.com/sluicehq/sluice/runtime/internal/certs"
 	"github.com/sluicehq/sluice/runtime/internal/security"
+	"github.com/sluicehq/sluice/runtime/internal/security/audit"
+	"github.com/sluicehq/sluice/runtime/internal/security/certs"
 )
 
 // TLS secures a listener.

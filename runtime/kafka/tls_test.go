@@ -20,11 +20,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicehq/sluice/e2e/tier"
-	"github.com/sluicehq/sluice/runtime/internal/audit"
-	"github.com/sluicehq/sluice/runtime/internal/certs"
-	"github.com/sluicehq/sluice/runtime/internal/certs/certstest"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/runtime/internal/security"
+	"github.com/sluicehq/sluice/runtime/internal/security/audit"
+	"github.com/sluicehq/sluice/runtime/internal/security/certs"
+	"github.com/sluicehq/sluice/runtime/internal/security/certs/certstest"
 )
 
 func tlsOptions(t testing.TB, configs map[string]string) *TLS {

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/runtime/config"
-	"github.com/sluicehq/sluice/runtime/internal/certs"
-	"github.com/sluicehq/sluice/runtime/internal/httpauth"
-	"github.com/sluicehq/sluice/runtime/internal/sasl"
 	"github.com/sluicehq/sluice/runtime/internal/security"
+	"github.com/sluicehq/sluice/runtime/internal/security/certs"
+	"github.com/sluicehq/sluice/runtime/internal/security/httpauth"
+	"github.com/sluicehq/sluice/runtime/internal/security/sasl"
 )
 
 // CheckAdminAccess finds the mistakes in the admin API's security settings, and reports

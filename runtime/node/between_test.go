@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/runtime/config"
-	"github.com/sluicehq/sluice/runtime/internal/acl"
-	"github.com/sluicehq/sluice/runtime/internal/certs/certstest"
+	"github.com/sluicehq/sluice/runtime/internal/security/acl"
+	"github.com/sluicehq/sluice/runtime/internal/security/certs/certstest"
 )
 
 // handshakeOf connects two ends as NATS does, and returns what either has against the other.

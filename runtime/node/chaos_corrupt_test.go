@@ -7,10 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/chaos"
 	"github.com/sluicehq/sluice/persistence"
-	"github.com/sluicehq/sluice/runtime/chaos"
 	"github.com/sluicehq/sluice/runtime/internal/faults"
-	"github.com/sluicehq/sluice/runtime/internal/httpauth"
+	"github.com/sluicehq/sluice/runtime/internal/security/httpauth"
 )
 
 func TestCorruptRecordDamagesTheOnlyCopyOnlyOnRequest(t *testing.T) {

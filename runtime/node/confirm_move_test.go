@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/internal/testing/storetest"
 	"github.com/sluicehq/sluice/persistence"
-	"github.com/sluicehq/sluice/persistence/storetest"
 	"github.com/sluicehq/sluice/runtime/node"
 )
 

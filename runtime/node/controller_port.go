@@ -14,8 +14,8 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/runtime/internal/peeruid"
 	"github.com/sluicehq/sluice/runtime/internal/security"
+	"github.com/sluicehq/sluice/runtime/internal/security/peeruid"
 	"github.com/sluicehq/sluice/runtime/internal/sharedport"
 	"github.com/sluicehq/sluice/runtime/kafka"
 )

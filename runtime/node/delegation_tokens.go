@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/runtime/internal/delegation"
+	"github.com/sluicehq/sluice/runtime/internal/security/delegation"
 )
 
 // tokenService is the node's part in delegation tokens.

@@ -4,10 +4,10 @@ import (
 	"fmt"
 
 	"github.com/sluicehq/sluice/runtime/config"
-	"github.com/sluicehq/sluice/runtime/internal/acl"
-	"github.com/sluicehq/sluice/runtime/internal/certs"
-	"github.com/sluicehq/sluice/runtime/internal/delegation"
 	"github.com/sluicehq/sluice/runtime/internal/security"
+	"github.com/sluicehq/sluice/runtime/internal/security/acl"
+	"github.com/sluicehq/sluice/runtime/internal/security/certs"
+	"github.com/sluicehq/sluice/runtime/internal/security/delegation"
 	"github.com/sluicehq/sluice/runtime/kafka"
 )
 

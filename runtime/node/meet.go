@@ -24,8 +24,8 @@ import (
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
-	"github.com/sluicehq/sluice/runtime/internal/certs"
 	"github.com/sluicehq/sluice/runtime/internal/faults"
+	"github.com/sluicehq/sluice/runtime/internal/security/certs"
 	"github.com/sluicehq/sluice/runtime/transport"
 )
 

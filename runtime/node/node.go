@@ -21,10 +21,10 @@ import (
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
-	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/balance"
 	"github.com/sluicehq/sluice/runtime/internal/faults"
 	"github.com/sluicehq/sluice/runtime/internal/link"
+	"github.com/sluicehq/sluice/runtime/internal/security/acl"
 )
 
 // deadLetterThrottle is how long a goroutine of protoactor may outlive Stop. It limits log lines that quiet drops anyway.

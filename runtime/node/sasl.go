@@ -14,7 +14,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
-	"github.com/sluicehq/sluice/runtime/internal/sasl"
+	"github.com/sluicehq/sluice/runtime/internal/security/sasl"
 )
 
 // initialUsersTimeout bounds the wait for the controller to store the initial users.

@@ -6,12 +6,12 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
-	"github.com/sluicehq/sluice/runtime/internal/acl"
-	"github.com/sluicehq/sluice/runtime/internal/audit"
-	"github.com/sluicehq/sluice/runtime/internal/certs"
-	"github.com/sluicehq/sluice/runtime/internal/httpauth"
-	"github.com/sluicehq/sluice/runtime/internal/sasl"
 	"github.com/sluicehq/sluice/runtime/internal/security"
+	"github.com/sluicehq/sluice/runtime/internal/security/acl"
+	"github.com/sluicehq/sluice/runtime/internal/security/audit"
+	"github.com/sluicehq/sluice/runtime/internal/security/certs"
+	"github.com/sluicehq/sluice/runtime/internal/security/httpauth"
+	"github.com/sluicehq/sluice/runtime/internal/security/sasl"
 	"github.com/sluicehq/sluice/runtime/kafka"
 )
 

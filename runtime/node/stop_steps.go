@@ -7,7 +7,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/runtime/internal/certs"
+	"github.com/sluicehq/sluice/runtime/internal/security/certs"
 	"github.com/sluicehq/sluice/runtime/internal/shutdown"
 )
 

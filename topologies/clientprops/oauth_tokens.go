@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/kafka/oauthprops"
 	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/topologies/oauthprops"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/sluicehq/sluice/internal/java/jaas"
-	"github.com/sluicehq/sluice/topologies/oauthprops"
+	"github.com/sluicehq/sluice/internal/kafka/oauthprops"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
 
-	"github.com/sluicehq/sluice/e2e/idp"
+	"github.com/sluicehq/sluice/internal/testing/idp"
 )
 
 // saslOf builds the mechanism of a JAAS entry and NAME=VALUE settings.

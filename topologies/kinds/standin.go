@@ -8,7 +8,7 @@ import "strings"
 // booleans, enums, regular expressions and character sets are kept unless they are listed.
 // Any other property must be listed, unless another kind runs instead.
 type StandIn struct {
-	// Name is one of those in internal/tools/topotest/standin/rules.go. Without one, an http
+	// Name is one of those in cmd/sluice/internal/topotest/standin/rules.go. Without one, an http
 	// source runs instead of a source and a collector instead of a sink; anything else runs as it is.
 	Name string
 	Keep string // harmless

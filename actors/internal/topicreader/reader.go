@@ -20,8 +20,8 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/checkpoint"
 	"github.com/sluicehq/sluice/actors/internal/recordfield"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/kafka/fetchguard"
 	"github.com/sluicehq/sluice/internal/pipeline/topicpattern"
-	"github.com/sluicehq/sluice/topologies/fetchguard"
 )
 
 // Config describes a Reader.

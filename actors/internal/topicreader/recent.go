@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/kafka/fetchguard"
 	"github.com/sluicehq/sluice/persistence/record"
-	"github.com/sluicehq/sluice/topologies/fetchguard"
 )
 
 // recentMax is how many records of a partition Recent returns, if they fit into batchBytes.

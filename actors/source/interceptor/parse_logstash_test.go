@@ -19,9 +19,9 @@ import (
 	"unicode"
 
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/grokpatterns"
-	"github.com/sluicehq/sluice/e2e/peers"
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/encoding/eventtime"
+	"github.com/sluicehq/sluice/internal/testing/peers"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 // deliberate has the changes to Logstash's definitions that the manual lists.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/grokpatterns"
-	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 func TestParseReadsNamedGroups(t *testing.T) {

@@ -14,10 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicehq/sluice/e2e/check"
-	"github.com/sluicehq/sluice/e2e/totals"
+	"github.com/sluicehq/sluice/e2e/internal/check"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/load/checker"
+	"github.com/sluicehq/sluice/internal/testing/totals"
 )
 
 // Trial is a topic of a cluster with a load on it. What the load wrote is judged

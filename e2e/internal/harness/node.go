@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/e2e/totals"
+	"github.com/sluicehq/sluice/internal/testing/totals"
 )
 
 // Node is one run of the binary as a node.

@@ -9,7 +9,7 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/sluicehq/sluice/e2e/totals"
+	"github.com/sluicehq/sluice/internal/testing/totals"
 )
 
 // Volume is an ext4 of its own, whose plug can be pulled.

@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/client/hbase/hbasetest"
 	"github.com/sluicehq/sluice/internal/client/zookeeper"
 	"github.com/sluicehq/sluice/internal/encoding/pb"
 	"github.com/sluicehq/sluice/internal/load/freeport"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 func start(t *testing.T) (*hbasetest.Cluster, *Client) {

@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/client/hadoopconf"
 	"github.com/sluicehq/sluice/internal/encoding/bounded"
 	"github.com/sluicehq/sluice/internal/encoding/pb"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 // request is a call as a NameNode sees it.

@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/e2e/peers"
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/client/hdfs"
 	"github.com/sluicehq/sluice/internal/client/hdfs/hdfstest"
+	"github.com/sluicehq/sluice/internal/testing/peers"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 // resumeWithin is the promise for the loss of a DataNode or of the active NameNode.

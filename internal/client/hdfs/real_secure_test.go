@@ -11,12 +11,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicehq/sluice/e2e/peers"
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/client/hadoopconf"
 	"github.com/sluicehq/sluice/internal/client/hadoopsasl"
 	"github.com/sluicehq/sluice/internal/client/hdfs"
 	"github.com/sluicehq/sluice/internal/client/kerberos"
+	"github.com/sluicehq/sluice/internal/testing/peers"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 // superuserOf logs in with the cluster's own keytab. krb5 is put before the cluster's krb5.conf.

@@ -14,10 +14,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicehq/sluice/e2e/peers"
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/client/hdfs"
 	"github.com/sluicehq/sluice/internal/client/hdfs/hdfstest"
+	"github.com/sluicehq/sluice/internal/testing/peers"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 func must(t testing.TB, err error) {

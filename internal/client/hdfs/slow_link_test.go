@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/client/stall/stalltest"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 func TestAPacketOutlastsTheTimeoutOnASlowLink(t *testing.T) {

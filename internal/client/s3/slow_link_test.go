@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/client/s3/s3test"
 	"github.com/sluicehq/sluice/internal/client/stall/stalltest"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 func TestAnUploadOutlastsTheTimeoutOnASlowLinkAndIsNotSilent(t *testing.T) {

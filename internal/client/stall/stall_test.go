@@ -14,9 +14,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/client/stall"
 	"github.com/sluicehq/sluice/internal/client/stall/stalltest"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 // busyUntil is a connection whose kernel reports progress up to a time.

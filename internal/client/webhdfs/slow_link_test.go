@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/client/stall/stalltest"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 func TestAnUploadOutlastsTheTimeoutOnASlowLinkButNotOnADeadOne(t *testing.T) {

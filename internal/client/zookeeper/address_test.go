@@ -4,9 +4,9 @@ import (
 	"context"
 	"testing"
 
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/client/zookeeper"
 	"github.com/sluicehq/sluice/internal/client/zookeeper/zktest"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 func TestParseAddress(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/load/gen"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 var plain = regexp.MustCompile(`^2026-11-22T12:\d\d:\d\d\.\d\d\dZ web(0\d|1[0-5]) (INFO|DEBUG|WARN|ERROR) seq=\d{9} user=\d+ status=[2345]00 path=/api/v1/[a-z]+/\d+ msg=[a-z ]+$`)

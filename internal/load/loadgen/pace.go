@@ -1,4 +1,4 @@
-// Package loadgen is the load driver of sluice verify, capacity, bench and demo, and of e2e/check.
+// Package loadgen is the load driver of sluice verify, capacity, bench and demo, and of e2e/internal/check.
 // Pacer sets the rate. Writer and TxnWriter send stamped records, whose outcomes a Recorder keeps
 // for package checker; Producer sends plain ones and keeps nothing, for speed. Consume reads back.
 package loadgen

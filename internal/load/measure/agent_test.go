@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/load/gen"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 const inputLines = 400

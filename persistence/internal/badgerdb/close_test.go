@@ -9,7 +9,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4/table"
 
-	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
 )
 

@@ -11,7 +11,7 @@ import (
 	badger "github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/table"
 
-	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 type silent struct{}

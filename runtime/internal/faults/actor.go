@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/supervise"
-	"github.com/sluicehq/sluice/runtime/chaos"
+	"github.com/sluicehq/sluice/internal/chaos"
 )
 
 // Actors injects faults into the actors of a tree on which EnableFaults was called.

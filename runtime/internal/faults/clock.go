@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/chaos"
 	"github.com/sluicehq/sluice/internal/faultpoint"
-	"github.com/sluicehq/sluice/runtime/chaos"
 )
 
 // Clock shifts a node's wall time.

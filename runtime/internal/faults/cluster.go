@@ -13,9 +13,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicehq/sluice/runtime/chaos"
-	"github.com/sluicehq/sluice/runtime/internal/httpauth"
+	"github.com/sluicehq/sluice/internal/chaos"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+	"github.com/sluicehq/sluice/runtime/internal/security/httpauth"
 )
 
 // ErrUnknownFault is an id that no active fault has.

@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/chaos"
 	"github.com/sluicehq/sluice/persistence"
-	"github.com/sluicehq/sluice/runtime/chaos"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
 

@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/chaos"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/segment"
-	"github.com/sluicehq/sluice/runtime/chaos"
 )
 
 // SlowDisk is a persistence.Faults that delays the writes and fsyncs of a store while a

@@ -5,8 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/chaos"
 	"github.com/sluicehq/sluice/persistence"
-	"github.com/sluicehq/sluice/runtime/chaos"
 )
 
 func TestAFaultOfOneDiskLeavesTheOthersAlone(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 
 	"github.com/sluicehq/sluice/internal/kafka/brokerid"
 	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/runtime/internal/httpauth"
+	"github.com/sluicehq/sluice/runtime/internal/security/httpauth"
 )
 
 // Greeting opens a tunnel stream for this package. It is not JSON, so a release that knows

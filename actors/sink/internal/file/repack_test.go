@@ -15,7 +15,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/backendtest"
-	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 func TestARepackSurvivesACrashOrFailureAtAnyCall(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/catalog"
 	"github.com/sluicehq/sluice/actors/sink/internal/rewrite"
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/encoding/compression"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 // model is a table with two long columns, and Debezium's events that its topic has yet to deliver.

@@ -15,7 +15,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/maintain"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/snapshot"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/spool"
-	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 // simulation takes a log and a database's changes into two tables, while the topic grows and all fails.

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicehq/sluice/e2e/peers"
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/security/keystores"
+	"github.com/sluicehq/sluice/internal/testing/peers"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 // server is a real peer, with what an administrator does to it.

@@ -11,7 +11,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/sink/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/sink/sinktest"
-	"github.com/sluicehq/sluice/actors/thriftrpc"
+	"github.com/sluicehq/sluice/internal/flumerpc/thriftrpc"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 

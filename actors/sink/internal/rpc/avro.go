@@ -7,9 +7,9 @@ import (
 	"net"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/avrorpc"
-	"github.com/sluicehq/sluice/actors/calls"
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/internal/flumerpc/avrorpc"
+	"github.com/sluicehq/sluice/internal/flumerpc/calls"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
-	"github.com/sluicehq/sluice/actors/thriftrpc"
+	"github.com/sluicehq/sluice/internal/flumerpc/thriftrpc"
 	"github.com/sluicehq/sluice/topologies"
 )
 

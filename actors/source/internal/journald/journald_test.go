@@ -17,8 +17,8 @@ import (
 	"github.com/sluicehq/sluice/actors/source/internal/filetest"
 	"github.com/sluicehq/sluice/actors/source/internal/journald"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/testing/journaltest"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )

@@ -19,11 +19,11 @@ import (
 	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
 	"github.com/sluicehq/sluice/internal/cluster/inventory"
+	"github.com/sluicehq/sluice/internal/kafka/fetchguard"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 	"github.com/sluicehq/sluice/topologies/configs"
-	"github.com/sluicehq/sluice/topologies/fetchguard"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 

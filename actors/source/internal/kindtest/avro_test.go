@@ -10,11 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/avrorpc"
-	"github.com/sluicehq/sluice/actors/calls"
 	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
+	"github.com/sluicehq/sluice/internal/flumerpc/avrorpc"
+	"github.com/sluicehq/sluice/internal/flumerpc/calls"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )

@@ -17,7 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/thriftsasl"
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
-	"github.com/sluicehq/sluice/actors/thriftrpc"
+	"github.com/sluicehq/sluice/internal/flumerpc/thriftrpc"
 )
 
 // apReqPrefix is the OID of Kerberos and the type of its first token (RFC 4121, section 4.1).

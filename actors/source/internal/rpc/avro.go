@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/sluicehq/sluice/actors/avrorpc"
-	"github.com/sluicehq/sluice/actors/calls"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/netio"
+	"github.com/sluicehq/sluice/internal/flumerpc/avrorpc"
+	"github.com/sluicehq/sluice/internal/flumerpc/calls"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/tlsprops"

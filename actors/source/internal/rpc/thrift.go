@@ -6,10 +6,10 @@ import (
 	"errors"
 	"net"
 
-	"github.com/sluicehq/sluice/actors/calls"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/netio"
-	"github.com/sluicehq/sluice/actors/thriftrpc"
+	"github.com/sluicehq/sluice/internal/flumerpc/calls"
+	"github.com/sluicehq/sluice/internal/flumerpc/thriftrpc"
 	"github.com/sluicehq/sluice/internal/security/gssapi"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"

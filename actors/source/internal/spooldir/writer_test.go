@@ -9,7 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/source/internal/spooldir"
-	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 // spoolPolicies are all ways to be done with a file, and what they leave of one called a.

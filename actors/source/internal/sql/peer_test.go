@@ -13,9 +13,9 @@ import (
 
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
-	"github.com/sluicehq/sluice/e2e/peers"
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/load/freeport"
+	"github.com/sluicehq/sluice/internal/testing/peers"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 // database is a real server.

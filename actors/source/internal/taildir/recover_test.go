@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/source/api"
-	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 // archive moves the content of a file into a new one, which it compresses if the name says so.

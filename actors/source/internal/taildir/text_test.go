@@ -9,8 +9,8 @@ import (
 	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/java/charsets"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 func joining(more ...string) []string {

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/source/internal/taildir"
-	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 // writeAt writes a file with an exact time; the kernel's lags.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicehq/sluice/runtime/kafkaadmin"
+	"github.com/sluicehq/sluice/internal/kafka/kafkaadmin"
 )
 
 // Resource is a resource pattern. In a filter, an empty Name matches every name.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicehq/sluice/runtime/chaos"
+	"github.com/sluicehq/sluice/internal/chaos"
 )
 
 // Command returns sluice chaos.

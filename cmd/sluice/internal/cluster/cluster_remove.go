@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/internal/tools/removal"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/removal"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 

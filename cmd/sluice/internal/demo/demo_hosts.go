@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/fleetcmd"
-	"github.com/sluicehq/sluice/internal/tools/localnode"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/localnode"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 

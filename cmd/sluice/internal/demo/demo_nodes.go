@@ -11,10 +11,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/localnode"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/text/plural"
-	"github.com/sluicehq/sluice/internal/tools/localnode"
 )
 
 // demoCluster is the nodes of a demo with several: each a process of this same

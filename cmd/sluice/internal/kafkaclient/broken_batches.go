@@ -6,8 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/kafka/fetchguard"
 	"github.com/sluicehq/sluice/topologies/clientprops"
-	"github.com/sluicehq/sluice/topologies/fetchguard"
 )
 
 // SkipBrokenBatches has the clients made of c pass over broken batches, with a

@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/kafka/kafkaadmin"
 	"github.com/sluicehq/sluice/internal/kafka/laggroup"
 	"github.com/sluicehq/sluice/internal/text/plural"
-	"github.com/sluicehq/sluice/runtime/kafkaadmin"
 )
 
 // PrintGroupList prints one row for each group in one of states, or in any state.

@@ -16,10 +16,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/kafka/kafkaadmin"
 	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/internal/topic/offsetgap/gapquery"
-	"github.com/sluicehq/sluice/runtime/kafkaadmin"
 )
 
 // GroupRow and MemberRow are a group and a member as describe shows them.

@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/kafka/kafkaadmin"
 	"github.com/sluicehq/sluice/internal/pipeline/rewind"
 	"github.com/sluicehq/sluice/internal/topic/offsetgap/gapquery"
-	"github.com/sluicehq/sluice/runtime/kafkaadmin"
 )
 
 // Target is where a group's offsets are to go, or where a consumer begins.

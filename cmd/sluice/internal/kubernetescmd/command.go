@@ -1,14 +1,14 @@
 // Package kubernetescmd is sluice kubernetes: the commands that the Helm chart's init containers,
-// hooks and rollout controller run. What talks to Kubernetes is in internal/tools/kubernetes.
+// hooks and rollout controller run. What talks to Kubernetes is in cmd/sluice/internal/kubernetes.
 package kubernetescmd
 
 import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/kubernetes"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kubernetescmd/podfiles"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/users"
-	"github.com/sluicehq/sluice/internal/tools/kubernetes"
 )
 
 // Command returns sluice kubernetes.

@@ -10,11 +10,11 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cluster"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/kubernetes"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/removal"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/securityinit"
 	"github.com/sluicehq/sluice/internal/text/terminal"
-	"github.com/sluicehq/sluice/internal/tools/kubernetes"
-	"github.com/sluicehq/sluice/internal/tools/removal"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 

@@ -1,4 +1,4 @@
-// Package testcmd is the command line of sluice test. The tests are run by internal/tools/topotest.
+// Package testcmd is the command line of sluice test. The tests are run by cmd/sluice/internal/topotest.
 package testcmd
 
 import (
@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/internal/tools/localnode"
-	"github.com/sluicehq/sluice/internal/tools/topotest"
-	"github.com/sluicehq/sluice/internal/tools/topotest/report"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/localnode"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/report"
 )
 
 // janitorFlag makes the command the child process that cleans up after a test.

@@ -16,7 +16,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/kafka/coordwait"
-	"github.com/sluicehq/sluice/runtime/kafkaadmin"
+	"github.com/sluicehq/sluice/internal/kafka/kafkaadmin"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 

@@ -13,10 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/kafka/kafkaadmin"
 	"github.com/sluicehq/sluice/runtime/admin/internal/paging"
-	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/localclient"
-	"github.com/sluicehq/sluice/runtime/kafkaadmin"
+	"github.com/sluicehq/sluice/runtime/internal/security/acl"
 )
 
 // ACL is one rule, with Kafka's names. It is exported as admin.ACL.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/admin/internal/paging"
-	"github.com/sluicehq/sluice/runtime/internal/audit"
+	"github.com/sluicehq/sluice/runtime/internal/security/audit"
 )
 
 // AuditRoute reads the log. Like every request that needs an admin, it is recorded there.

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/sluicehq/sluice/runtime/kafkaadmin"
+	"github.com/sluicehq/sluice/internal/kafka/kafkaadmin"
 )
 
 func TestResetTargetsStayWithinThePartition(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/filter"
+	"github.com/sluicehq/sluice/internal/pipeline/filter"
 	"github.com/sluicehq/sluice/runtime/admin/internal/paging"
 )
 

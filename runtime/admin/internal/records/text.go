@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/sluicehq/sluice/actors/filter"
+	"github.com/sluicehq/sluice/internal/pipeline/filter"
 )
 
 // textChunk is how much of a value is lowercased at a time.

@@ -18,8 +18,8 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/sluicehq/sluice/runtime/chaos"
-	"github.com/sluicehq/sluice/runtime/internal/socketpath"
+	"github.com/sluicehq/sluice/internal/chaos"
+	"github.com/sluicehq/sluice/internal/socketpath"
 )
 
 // orderVariable passes an order to the run that waits, or to the helper.

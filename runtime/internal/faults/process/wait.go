@@ -12,9 +12,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/chaos"
+	"github.com/sluicehq/sluice/internal/socketpath"
 	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/runtime/chaos"
-	"github.com/sluicehq/sluice/runtime/internal/socketpath"
 )
 
 // stayDown is a killed node. It returns when the node is to start again.

@@ -23,7 +23,6 @@ import (
 	"github.com/sluicehq/sluice/internal/kafka/kafkatag"
 	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/internal/tierstore"
-	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/link/cluster"
 	"github.com/sluicehq/sluice/runtime/internal/link/cutover"
 	"github.com/sluicehq/sluice/runtime/internal/link/finding"
@@ -32,6 +31,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/link/settings"
 	"github.com/sluicehq/sluice/runtime/internal/link/syncer"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+	"github.com/sluicehq/sluice/runtime/internal/security/acl"
 )
 
 // sampleFor is how long plan reads from the source to estimate its speed.

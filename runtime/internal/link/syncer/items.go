@@ -24,7 +24,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/link/moved"
 	"github.com/sluicehq/sluice/runtime/internal/link/session"
 	"github.com/sluicehq/sluice/runtime/internal/link/settings"
-	"github.com/sluicehq/sluice/runtime/internal/sasl"
+	"github.com/sluicehq/sluice/runtime/internal/security/sasl"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
 

@@ -19,10 +19,10 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/file/backendtest"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/hdfs"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/published"
-	"github.com/sluicehq/sluice/e2e/peers"
-	"github.com/sluicehq/sluice/e2e/tier"
 	client "github.com/sluicehq/sluice/internal/client/hdfs"
 	"github.com/sluicehq/sluice/internal/client/hdfs/hdfstest"
+	"github.com/sluicehq/sluice/internal/testing/peers"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 func must(t testing.TB, err error) {

@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/file/backendtest"
-	"github.com/sluicehq/sluice/e2e/peers"
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/client/hdfs/hdfstest"
+	"github.com/sluicehq/sluice/internal/testing/peers"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 func TestAnotherNodeContinuesInRealHDFS(t *testing.T) {

@@ -15,9 +15,9 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/file/backendtest"
 	backend "github.com/sluicehq/sluice/actors/sink/internal/file/s3"
 	"github.com/sluicehq/sluice/actors/sink/sinktest"
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/client/s3"
 	"github.com/sluicehq/sluice/internal/client/s3/s3test"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 type roundTripper func(*http.Request) (*http.Response, error)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/internal/file/backendtest"
 	backend "github.com/sluicehq/sluice/actors/sink/internal/file/s3"
-	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 // Both nodes have the same staging directory, in which the suite must find no file.

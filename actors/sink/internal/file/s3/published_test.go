@@ -12,9 +12,9 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/file/backendtest"
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/client/s3"
 	"github.com/sluicehq/sluice/internal/client/s3/s3test"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 // lakeWith returns a running sink for plain JSON, whose one object has that record.

@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
-	"github.com/sluicehq/sluice/e2e/peers"
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/client/s3/s3test"
+	"github.com/sluicehq/sluice/internal/testing/peers"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 func inDir(dir string) func(*http.Request) bool {

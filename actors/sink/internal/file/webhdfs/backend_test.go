@@ -15,7 +15,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
-	"github.com/sluicehq/sluice/e2e/peers"
+	"github.com/sluicehq/sluice/internal/testing/peers"
 )
 
 func TestTheInUseNameKeepsItsPrefixAndSuffix(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
-	"github.com/sluicehq/sluice/e2e/peers"
+	"github.com/sluicehq/sluice/internal/testing/peers"
 )
 
 // SuiteDir is an empty directory of a real cluster, for the crash suite.

@@ -3,7 +3,7 @@ package webhdfs_test
 import (
 	"testing"
 
-	"github.com/sluicehq/sluice/e2e/peers"
+	"github.com/sluicehq/sluice/internal/testing/peers"
 )
 
 func TestMain(m *testing.M) {

@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/tabletest"
-	"github.com/sluicehq/sluice/e2e/peers"
-	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/testing/peers"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 // engine answers each line with a line for each row, and then an empty one.

@@ -21,7 +21,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/maintain"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/snapshot"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/tabletest"
-	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 // compacted is a table with a Rewriter, whose commits can be disturbed.

@@ -18,7 +18,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/snapshot"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/storage"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/tabletest"
-	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 func must[T any](v T, err error) T {

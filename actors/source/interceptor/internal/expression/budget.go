@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/internal/exprjson"
+	"github.com/sluicehq/sluice/internal/pipeline/exprjson"
 )
 
 // elementSize is what an element of an array or map counts as, in bytes.

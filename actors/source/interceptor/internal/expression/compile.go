@@ -9,7 +9,7 @@ import (
 	"github.com/expr-lang/expr/file"
 	"github.com/expr-lang/expr/vm"
 
-	"github.com/sluicehq/sluice/actors/internal/exprtime"
+	"github.com/sluicehq/sluice/internal/pipeline/exprtime"
 	"github.com/sluicehq/sluice/topologies"
 )
 
