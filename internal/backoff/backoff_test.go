@@ -3,7 +3,9 @@ package backoff_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -46,5 +48,43 @@ func TestSleepReportsAnEndedContextEvenWithoutADelay(t *testing.T) {
 	cancel()
 	if backoff.Sleep(ctx, 0) {
 		t.Error("Sleep(0) = true with an ended context")
+	}
+}
+
+func TestRetryEndsAsItsRuleSaysWithTheLastError(t *testing.T) {
+	const s = time.Second
+	busy, refused := errors.New("busy"), errors.New("refused")
+	doubling := backoff.Policy{Min: s, Max: 4 * s}
+	for name, c := range map[string]struct {
+		rule    backoff.Rule
+		timeout time.Duration
+		results []error // the last one repeats
+		at      []time.Duration
+		ends    time.Duration
+		want    error
+	}{
+		"success":              {doubling.Forever(), time.Hour, []error{busy, refused, nil}, []time.Duration{0, s, 3 * s}, 3 * s, nil},
+		"time limit":           {doubling.For(8 * s), time.Hour, []error{busy}, []time.Duration{0, s, 3 * s, 7 * s, 11 * s}, 11 * s, busy},
+		"no time":              {doubling.For(0), time.Hour, []error{busy}, []time.Duration{0}, 0, busy},
+		"count":                {backoff.Every(s).Times(2), time.Hour, []error{busy}, []time.Duration{0, s, 2 * s}, 2 * s, busy},
+		"final error":          {doubling.Forever().On(busy), time.Hour, []error{fmt.Errorf("put: %w", busy), refused}, []time.Duration{0, s}, s, refused},
+		"context ends":         {doubling.Forever(), 2 * s, []error{refused, busy}, []time.Duration{0, s}, 2 * s, busy},
+		"context ended before": {doubling.Forever(), 0, []error{busy}, []time.Duration{0}, 0, busy},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				ctx, cancel := context.WithTimeout(t.Context(), c.timeout)
+				defer cancel()
+				began := time.Now()
+				var at []time.Duration
+				err := backoff.Retry(ctx, c.rule, func() error {
+					at = append(at, time.Since(began))
+					return c.results[min(len(at), len(c.results))-1]
+				})
+				if !errors.Is(err, c.want) || !slices.Equal(at, c.at) || time.Since(began) != c.ends {
+					t.Errorf("Retry = %v after %v with attempts at %v, want %v after %v with %v", err, time.Since(began), at, c.want, c.ends, c.at)
+				}
+			})
+		})
 	}
 }

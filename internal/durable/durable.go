@@ -148,12 +148,11 @@ var lockRetry = backoff.Policy{Min: time.Millisecond, Max: 10 * time.Millisecond
 // AwaitLock takes an exclusive [LockDir]. It fails with EWOULDBLOCK after limit, or when ctx ends.
 // It polls because flock cannot be interrupted.
 func AwaitLock(ctx context.Context, dir string, limit time.Duration) (unlock func(), err error) {
-	for attempt, began := 0, time.Now(); ; attempt++ {
+	err = backoff.Retry(ctx, lockRetry.For(limit).On(syscall.EWOULDBLOCK), func() (err error) {
 		unlock, err = LockDir(dir, syscall.LOCK_EX|syscall.LOCK_NB)
-		if !errors.Is(err, syscall.EWOULDBLOCK) || time.Since(began) >= limit || lockRetry.Wait(ctx, attempt) != nil {
-			return unlock, err
-		}
-	}
+		return err
+	})
+	return unlock, err
 }
 
 // Locked reports whether a file or directory has an exclusive lock.

@@ -131,10 +131,8 @@ func createTopics(ctx context.Context, d *daemon.Daemon, topics []controller.New
 // settle returns when no running broker lags.
 func (c *Cluster) settle(ctx context.Context) error {
 	for _, d := range c.running() {
-		for err := c.lag(ctx, d); err != nil; err = c.lag(ctx, d) {
-			if !backoff.Sleep(ctx, pollEvery) {
-				return fmt.Errorf("wait for broker %d: %w", d.Node().Broker().Node(), err)
-			}
+		if err := backoff.Retry(ctx, backoff.Every(pollEvery).Forever(), func() error { return c.lag(ctx, d) }); err != nil {
+			return fmt.Errorf("wait for broker %d: %w", d.Node().Broker().Node(), err)
 		}
 	}
 	return nil

@@ -98,7 +98,7 @@ func Read(ctx context.Context, w Workload) (checker.Reads, error) {
 // offsetsOf asks until there is an answer: a node that has just come back may not
 // know yet who leads.
 func offsetsOf(ctx context.Context, topic string, ask func(context.Context, ...string) (kadm.ListedOffsets, error)) (offsets kadm.ListedOffsets, err error) {
-	err = loadgen.Retry(ctx, func() (err error) {
+	err = backoff.Retry(ctx, loadgen.UntilFinal, func() (err error) {
 		offsets, err = ask(ctx, topic)
 		if err == nil {
 			err = offsets.Error()

@@ -71,14 +71,7 @@ const maxRetries = 6
 
 var retryDelay = backoff.Policy{Min: 50 * time.Millisecond, Max: time.Second}
 
-func retry(ctx context.Context, try func() error) error {
-	for attempt := 0; ; attempt++ {
-		err := try()
-		if err == nil || !isTransient(err) || attempt == maxRetries || retryDelay.Wait(ctx, attempt) != nil {
-			return err
-		}
-	}
-}
+var whileTransient = retryDelay.Times(maxRetries).If(isTransient)
 
 // connect returns the open connection to a region server, or a new one.
 func (c *Client) connect(ctx context.Context, address string) (*conn, error) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/encoding/pb"
 )
 
@@ -11,7 +12,7 @@ import (
 // user. It tries one region, and writes no cell.
 func (c *Client) Verify(ctx context.Context) error {
 	row := []byte("sluice-verify")
-	return c.explain(retry(ctx, func() error {
+	return c.explain(backoff.Retry(ctx, whileTransient, func() error {
 		r, err := c.locate(ctx, row)
 		if err != nil {
 			return err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/encoding/pb"
 )
 
@@ -51,7 +52,7 @@ func (w *write) apply(ctx context.Context, pending []int) error {
 		return nil
 	}
 	alone := len(pending) == 1
-	err := retry(ctx, func() (err error) {
+	err := backoff.Retry(ctx, whileTransient, func() (err error) {
 		if err = w.attempt(ctx, pending); err == nil {
 			pending, err = w.remaining(pending)
 		}

@@ -3,7 +3,6 @@
 package coordwait
 
 import (
-	"context"
 	"errors"
 	"time"
 
@@ -20,13 +19,5 @@ func NotReady(err error) bool {
 		errors.Is(err, ErrNoCoordinator)
 }
 
-// Retry repeats try while a coordinator is not ready, for up to limit. It returns the last error.
-func Retry(ctx context.Context, limit time.Duration, try func() error) error {
-	deadline := time.Now().Add(limit)
-	for attempt := 0; ; attempt++ {
-		err := try()
-		if !NotReady(err) || !time.Now().Before(deadline) || pauses.Wait(ctx, attempt) != nil {
-			return err
-		}
-	}
-}
+// For is the rule that retries while a coordinator is not ready, for up to limit.
+func For(limit time.Duration) backoff.Rule { return pauses.For(limit).If(NotReady) }

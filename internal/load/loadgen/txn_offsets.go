@@ -27,7 +27,7 @@ func (w *TxnWriter) move(ctx context.Context, m *checker.Moved) error {
 	if !w.latest() || w.Rand.IntN(2) == 0 {
 		req := kmsg.NewPtrAddOffsetsToTxnRequest()
 		req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Group = w.ID, id, epoch, w.ID
-		err := Retry(ctx, func() error {
+		err := backoff.Retry(ctx, UntilFinal, func() error {
 			resp, err := req.RequestWith(ctx, w.client)
 			if err != nil {
 				return err
@@ -48,7 +48,7 @@ func (w *TxnWriter) move(ctx context.Context, m *checker.Moved) error {
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
 	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Group = w.ID, id, epoch, w.ID
 	req.Topics = append(req.Topics, topic)
-	return Retry(ctx, func() error {
+	return backoff.Retry(ctx, UntilFinal, func() error {
 		resp, err := req.RequestWith(ctx, w.client)
 		if err != nil {
 			return err
@@ -59,7 +59,7 @@ func (w *TxnWriter) move(ctx context.Context, m *checker.Moved) error {
 
 // topicID returns the id of the workload's topic, by which TxnOffsetCommit v6 names it.
 func (w *TxnWriter) topicID(ctx context.Context) (id [16]byte, err error) {
-	err = Retry(ctx, func() error {
+	err = backoff.Retry(ctx, UntilFinal, func() error {
 		topics, err := kadm.NewClient(w.client).ListTopics(ctx, w.Topic)
 		if err != nil {
 			return err
@@ -86,7 +86,7 @@ func (w *TxnWriter) look(ctx context.Context, m *checker.Moved) {
 	ctx, cancel := context.WithTimeout(ctx, 3*w.Timeout)
 	defer cancel()
 	m.Looked, m.Seen = true, -2
-	_ = Retry(ctx, func() error {
+	_ = backoff.Retry(ctx, UntilFinal, func() error {
 		found, err := kadm.NewClient(w.client).FetchOffsets(kadm.RequireStable(ctx), w.ID)
 		if err == nil {
 			err = found.Error()
@@ -102,15 +102,7 @@ func (w *TxnWriter) look(ctx context.Context, m *checker.Moved) {
 	})
 }
 
-// Retry asks until there is an answer that will not change by itself.
-func Retry(ctx context.Context, ask func() error) error {
-	for {
-		err := ask()
-		if err == nil || !kerr.IsRetriable(err) && !errors.Is(err, kerr.ConcurrentTransactions) {
-			return err
-		}
-		if !backoff.Sleep(ctx, 20*time.Millisecond) {
-			return err
-		}
-	}
-}
+// UntilFinal retries until there is an answer that will not change by itself.
+var UntilFinal = backoff.Every(20 * time.Millisecond).Forever().If(func(err error) bool {
+	return kerr.IsRetriable(err) || errors.Is(err, kerr.ConcurrentTransactions)
+})

@@ -120,12 +120,9 @@ func SendHTTP(ctx context.Context, url string, text []byte, connections, events 
 		defer client.CloseIdleConnections()
 		for body := []byte{}; len(part) > 0; {
 			body, part = form.Request(body[:0], part, events)
-			for began, pause := time.Now(), 10*time.Millisecond; ; pause = min(2*pause, time.Second) {
-				if err := Post(ctx, client, url, body); err == nil {
-					break
-				} else if time.Since(began) > giveUp || !backoff.Sleep(ctx, pause) {
-					return err
-				}
+			rule := backoff.Policy{Min: 10 * time.Millisecond, Max: time.Second}.For(giveUp)
+			if err := backoff.Retry(ctx, rule, func() error { return Post(ctx, client, url, body) }); err != nil {
+				return err
 			}
 		}
 		return nil

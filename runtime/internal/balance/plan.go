@@ -35,14 +35,12 @@ func (p plan) shortfall() string { return cmp.Or(p.Obstacle, p.leftOut) }
 const measureWait = 20 * time.Second
 
 // plan measures the cluster and plans its balance.
-func (s *Service) plan(ctx context.Context, b *broker.Broker, tolerancePercent int) (plan, error) {
-	deadline := time.Now().Add(measureWait)
-	for {
-		p, err := s.tryPlan(ctx, b, tolerancePercent)
-		if err == nil || time.Now().After(deadline) || !backoff.Sleep(ctx, idleEvery) {
-			return p, err
-		}
-	}
+func (s *Service) plan(ctx context.Context, b *broker.Broker, tolerancePercent int) (p plan, err error) {
+	err = backoff.Retry(ctx, backoff.Every(idleEvery).For(measureWait), func() (err error) {
+		p, err = s.tryPlan(ctx, b, tolerancePercent)
+		return err
+	})
+	return p, err
 }
 
 func (s *Service) tryPlan(ctx context.Context, b *broker.Broker, tolerancePercent int) (plan, error) {

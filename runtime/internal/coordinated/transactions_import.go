@@ -70,15 +70,8 @@ func (i *importer) importBatch(ctx context.Context, batch []ImportedID) error {
 	for _, id := range batch {
 		i.pending[id.ID] = id.Import
 	}
-	for began := time.Now(); ; {
-		err := i.sendPending(ctx)
-		if err == nil || errors.Is(err, ErrNoMemory) || time.Since(began) > importWait {
-			return err
-		}
-		if !backoff.Sleep(ctx, importRetryEvery) {
-			return err
-		}
-	}
+	transient := func(err error) bool { return !errors.Is(err, ErrNoMemory) }
+	return backoff.Retry(ctx, backoff.Every(importRetryEvery).For(importWait).If(transient), func() error { return i.sendPending(ctx) })
 }
 
 // sendPending finds the coordinators itself, since the client drops the tags of a request that it splits.

@@ -31,7 +31,7 @@ func FromAllBrokers[T any](ctx context.Context, list func(context.Context) (T, e
 // committedOffsets fetches a group's offsets. A new Kafka cluster has no coordinator
 // until it has created its offsets topic, which outlasts franz-go's retries.
 func committedOffsets(ctx context.Context, c *kadm.Client, group string) (offsets kadm.OffsetResponses, err error) {
-	err = coordwait.Retry(ctx, kafkaTimeout, func() error {
+	err = backoff.Retry(ctx, coordwait.For(kafkaTimeout), func() error {
 		offsets, err = c.FetchOffsets(kadm.RequireStable(ctx), group)
 		return err
 	})

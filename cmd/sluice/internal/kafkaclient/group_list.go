@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/kafka/coordwait"
 )
 
@@ -37,7 +38,7 @@ func ListGroups(ctx context.Context, cl *kgo.Client, states ...string) ([]Listed
 		listed, failed = FromAllBrokers(ctx, once)
 		return failed
 	}
-	err := coordwait.Retry(ctx, electionMax, func() error {
+	err := backoff.Retry(ctx, coordwait.For(electionMax), func() error {
 		listed = nil
 		err := coordwait.ListWhole(ctx, cl, "__consumer_offsets", list)
 		if listed == nil && !coordwait.NotReady(err) { // that topic is yet to be created, or the user may not describe it

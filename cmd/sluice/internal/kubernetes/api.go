@@ -103,16 +103,12 @@ func list[T any](ctx context.Context, a *API, path string, labels map[string]str
 
 // do is doOnce with retries.
 func (a *API) do(ctx context.Context, method, path string, body []byte, into any) error {
-	for attempt := 1; ; attempt++ {
-		err := a.doOnce(ctx, method, path, body, into)
-		if err == nil {
-			return nil
-		}
-		final := errors.Is(err, errNotFound) || errors.Is(err, errConflict) || attempt == maxAttempts
-		if final || !backoff.Sleep(ctx, retryDelay) {
-			return fmt.Errorf("%s %s in Kubernetes: %w", strings.ToLower(method), path, err)
-		}
+	transient := func(err error) bool { return !errors.Is(err, errNotFound) && !errors.Is(err, errConflict) }
+	rule := backoff.Every(retryDelay).Times(maxAttempts - 1).If(transient)
+	if err := backoff.Retry(ctx, rule, func() error { return a.doOnce(ctx, method, path, body, into) }); err != nil {
+		return fmt.Errorf("%s %s in Kubernetes: %w", strings.ToLower(method), path, err)
 	}
+	return nil
 }
 
 // doOnce sends a request, and decodes the response unless into is nil.

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/kafka/coordwait"
 	"github.com/sluicehq/sluice/internal/kafka/laggroup"
 	"github.com/sluicehq/sluice/internal/kafka/nullable"
@@ -83,7 +84,7 @@ func (g *Group) CommitTo(ctx context.Context, c *Cluster) error {
 	for id, at := range g.Commits {
 		all.Offsets = append(all.Offsets, coordinated.Offset{Topic: id.Topic, Partition: id.Index, Offset: at.Offset, Metadata: at.Metadata})
 	}
-	if err := coordwait.Retry(ctx, RequestTimeout, func() error { return all.Update(ctx, c.Client) }); err != nil {
+	if err := backoff.Retry(ctx, coordwait.For(RequestTimeout), func() error { return all.Update(ctx, c.Client) }); err != nil {
 		return fmt.Errorf("commit the offsets of group %s: %w", g.Name, err)
 	}
 	return nil
@@ -161,7 +162,7 @@ func (c *Cluster) Transactions(ctx context.Context, states ...string) (kadm.List
 // each coordinator of an internal topic. It calls add at least once.
 func (c *Cluster) listWhole(ctx context.Context, topic string, add func() error) error {
 	added := false
-	err := coordwait.Retry(ctx, listWait, func() error {
+	err := backoff.Retry(ctx, coordwait.For(listWait), func() error {
 		called := false
 		call := func() error {
 			added, called = true, true

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/kafka/coordwait"
 	"github.com/sluicehq/sluice/internal/kafka/sharestate"
 	"github.com/sluicehq/sluice/internal/text/plural"
@@ -42,7 +43,7 @@ func readShareGroups(ctx context.Context, s *session.Session, c *cluster.Cluster
 		}
 	}
 	errs := cluster.Concurrently(all, func(g *shareGroup) error {
-		return coordwait.Retry(ctx, cluster.StepTimeout, func() error { return g.read(ctx, c, ends, c == s.Source && s.Export.Cluster == "") })
+		return backoff.Retry(ctx, coordwait.For(cluster.StepTimeout), func() error { return g.read(ctx, c, ends, c == s.Source && s.Export.Cluster == "") })
 	})
 	groups := map[string]shareGroup{}
 	for i, g := range all {

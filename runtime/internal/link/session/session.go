@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/cluster/inventory"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/internal/kafka/coordwait"
@@ -147,7 +148,7 @@ func (s *Session) ReadSource(ctx context.Context) (topics map[string]cluster.Top
 // awaitCoordinators waits while a group or transaction coordinator of the source is loading. The steps
 // that need them report what is still wrong. It lists only what is dead, for a short answer.
 func awaitCoordinators(ctx context.Context, s *Session) {
-	_ = coordwait.Retry(ctx, coordinatorWait, func() error {
+	_ = backoff.Retry(ctx, coordwait.For(coordinatorWait), func() error {
 		ctx, cancel := context.WithTimeout(ctx, coordinatorProbe)
 		defer cancel()
 		_, groupsErr := s.Source.Admin.ListGroups(ctx, "Dead")
