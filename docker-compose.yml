@@ -30,7 +30,6 @@ x-node: &node
     SLUICE_BOOTSTRAP_EXPECT: "3" # nodes that have lost their volumes create no second cluster
     SLUICE_CLUSTER: ${SLUICE_CLUSTER-0.0.0.0:6222}
     SLUICE_CLUSTER_DIRECT: ${SLUICE_CLUSTER_DIRECT-}
-    SLUICE_CLUSTER_LINES: ${SLUICE_CLUSTER_LINES-}
     SLUICE_ROUTES: ${SLUICE_ROUTES-nats://n1:6222,nats://n2:6222,nats://n3:6222}
     SLUICE_NATS_URL: ${SLUICE_NATS_URL-}
 

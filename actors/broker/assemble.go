@@ -5,7 +5,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/broker/internal/throttle"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/actors/txn"
 	"github.com/sluicehq/sluice/internal/topic/logcleaner"
 	"github.com/sluicehq/sluice/persistence"
@@ -73,7 +73,7 @@ func assemble(env Env, restored persistence.Restored) *Broker {
 	}
 	b.lifecycle = &lifecycle{
 		env: e, catalog: c, leaders: l, progress: co.progress, coordination: co, registrar: reg,
-		recovery: pl.recovery, disks: disks, watchdog: service.New(watchdogPath, w.run), peer: Peer{b},
+		recovery: pl.recovery, disks: disks, watchdog: supervise.NewService(watchdogPath, w.run), peer: Peer{b},
 		startOrder: []*loop{l.loop, re.loop, sc.loop, pl.loop, held.loop, disks.loop, skipper.loop, dirs.loop, offsets.loop},
 		stopOrder:  []*loop{offsets.loop, dirs.loop, skipper.loop, disks.loop, pl.loop, held.loop, re.loop, sc.loop, reg.loop, l.loop},
 	}

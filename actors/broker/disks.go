@@ -10,7 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/actors/txn"
 	"github.com/sluicehq/sluice/persistence"
 )
@@ -50,7 +50,7 @@ type receivedReport struct {
 }
 
 // monitor is an incarnation of broker/disk-monitor.
-func (d *diskMonitor) monitor(in *service.Run) {
+func (d *diskMonitor) monitor(in *supervise.Run) {
 	var transferred time.Time
 	d.loop.every(in.Ctx, diskPollEvery, func() {
 		d.expire()

@@ -10,7 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/replica"
-	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -128,7 +128,7 @@ const knockAfter = 3 * time.Second
 //
 // The controller says only once that a store is stale, so a restart of the actor must not
 // abandon the request.
-func (r *registrar) register(in *service.Run) (stale bool, err error) {
+func (r *registrar) register(in *supervise.Run) (stale bool, err error) {
 	ctx, cancel := context.WithCancel(in.Life)
 	defer cancel()
 	in.Start(func() {

@@ -8,7 +8,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/group"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/topic/offsetgap"
 )
@@ -32,7 +32,7 @@ type gapSkipper struct {
 }
 
 // run is an incarnation of broker/gap-skipper.
-func (s *gapSkipper) run(in *service.Run) {
+func (s *gapSkipper) run(in *supervise.Run) {
 	var commits commitCache
 	for wait := skipPauseMin; s.loop.proceed(in.Ctx); {
 		began := time.Now()

@@ -11,7 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/ask"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
@@ -83,7 +83,7 @@ var registerBackoff = backoff.Policy{Min: 100 * time.Millisecond, Max: 2 * time.
 
 // keepRegistered is an incarnation of broker/registration: it registers the node, and
 // again with each change.
-func (r *registrar) keepRegistered(in *service.Run) {
+func (r *registrar) keepRegistered(in *supervise.Run) {
 	ctx := in.Ctx
 	if r.registered() {
 		r.announceRegistered() // the last incarnation may not have got to it

@@ -7,7 +7,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/task"
 )
 
@@ -46,7 +46,7 @@ type heard struct {
 }
 
 // announce is an incarnation of broker/leader-updates: it tells the others what changes.
-func (l *Leaders) announce(in *service.Run) {
+func (l *Leaders) announce(in *supervise.Run) {
 	// The last incarnation may have recorded news as told without sending it.
 	for _, node := range l.peers() {
 		l.tellAll(node)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/persistence"
 )
@@ -28,7 +27,7 @@ type lifecycle struct {
 	recovery              *recovery
 	unmet                 *unmetPeers
 	disks                 *diskMonitor
-	watchdog              *service.Service
+	watchdog              *supervise.Service
 	peer                  Peer
 	startOrder, stopOrder []*loop // the registrar's loop starts before the others
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/kafka/logdirs"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/topologies/configs"
@@ -169,7 +169,7 @@ func (d *LogDirs) allCordoned() bool {
 	return len(logdirs.Cordoned(entries, usable)) == len(usable)
 }
 
-func (d *LogDirs) run(r *service.Run) {
+func (d *LogDirs) run(r *supervise.Run) {
 	ctx, failing := r.Ctx, false
 	d.loop.every(ctx, logDirsEvery, func() {
 		d.moveArrivals()

@@ -4,20 +4,20 @@ import (
 	"context"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
 )
 
 // loop is a service below the broker. Each incarnation builds its state from the applied metadata.
 type loop struct {
-	service *service.Service
+	service *supervise.Service
 	name    string
 	wake    bell // outlives incarnations, so that no wake-up is lost
 }
 
-func newLoop(name string, run func(*service.Run)) *loop {
-	return &loop{service.New(name, run), name, newBell()}
+func newLoop(name string, run func(*supervise.Run)) *loop {
+	return &loop{supervise.NewService(name, run), name, newBell()}
 }
 
 // start spawns the loop's actor under the broker.

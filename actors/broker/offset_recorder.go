@@ -10,7 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/cluster/inventory"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/task"
@@ -48,7 +48,7 @@ type offsetRecorder struct {
 }
 
 // run is an incarnation of broker/offset-recorder.
-func (r *offsetRecorder) run(in *service.Run) {
+func (r *offsetRecorder) run(in *supervise.Run) {
 	r.loop.every(in.Ctx, recordEvery, func() {
 		high, err := r.pass(in.Ctx)
 		if err != nil {

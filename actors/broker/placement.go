@@ -17,7 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/broker/internal/throttle"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/actors/txn"
 	"github.com/sluicehq/sluice/internal/ask"
 	"github.com/sluicehq/sluice/internal/cluster/inventory"
@@ -51,7 +51,7 @@ type placement struct {
 	channels   *channelPositions
 
 	// The state of one incarnation.
-	in     *service.Run
+	in     *supervise.Run
 	last   *controller.Image // applied by the last full pass; nil before the first
 	starts startPacer
 }
@@ -60,7 +60,7 @@ type placement struct {
 const retryAfter = time.Second
 
 // reconcile is an incarnation of broker/metadata-reconciler.
-func (pl *placement) reconcile(in *service.Run) {
+func (pl *placement) reconcile(in *supervise.Run) {
 	pl.in, pl.last, pl.starts = in, nil, startPacer{}
 	ctx := in.Ctx
 	var newest atomic.Pointer[controller.Image]

@@ -10,7 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/kafka/brokerid"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -32,7 +32,7 @@ type reassignment struct {
 // partitions' callbacks change too.
 type shepherd struct {
 	owner *reassignment
-	in    *service.Run
+	in    *supervise.Run
 
 	mu    sync.Mutex
 	ways  map[place]way
@@ -76,13 +76,13 @@ const (
 	transfersMax = 128
 )
 
-func newShepherd(r *reassignment, in *service.Run) *shepherd {
+func newShepherd(r *reassignment, in *supervise.Run) *shepherd {
 	return &shepherd{owner: r, in: in, ways: map[place]way{}, since: map[place]time.Time{}, briefed: map[place]briefing{}}
 }
 
 // reassign is an incarnation of broker/reassignment. It takes up the moves that the
 // metadata has in progress, whoever began them.
-func (r *reassignment) reassign(in *service.Run) {
+func (r *reassignment) reassign(in *supervise.Run) {
 	s := newShepherd(r, in)
 	r.loop.every(in.Ctx, shepherdEvery, func() {
 		if r.env.Exchange != nil {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/replica"
-	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/ask"
 	"github.com/sluicehq/sluice/internal/kafka/brokerid"
 	"github.com/sluicehq/sluice/persistence"
@@ -54,7 +54,7 @@ func (h *heldLogs) describe(q AskLogs) LogsAre {
 }
 
 // salvage is an incarnation of broker/salvage. It sleeps unless logs are held.
-func (h *heldLogs) salvage(in *service.Run) {
+func (h *heldLogs) salvage(in *supervise.Run) {
 	refusing := map[int32]time.Time{}
 	for h.loop.proceed(in.Ctx) {
 		h.mu.Lock()

@@ -12,7 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -67,7 +67,7 @@ type still struct {
 const stillFor = 5 * time.Second
 
 // scale is an incarnation of broker/scaler. Its waits start over, which only delays a seal.
-func (s *scaler) scale(in *service.Run) {
+func (s *scaler) scale(in *supervise.Run) {
 	s.grown, s.still, s.ready = map[controller.TopicID]grown{}, map[place]still{}, map[controller.TopicID]bool{}
 	s.checked = map[sealID]sealCheck{}
 	s.loop.every(in.Ctx, shepherdEvery, func() { s.look(in.Ctx) })

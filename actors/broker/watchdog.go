@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/actors/txn"
 	"github.com/sluicehq/sluice/internal/backoff"
@@ -51,7 +50,7 @@ type heardHealth struct {
 	at time.Time
 }
 
-func (w *watchdog) run(r *service.Run) {
+func (w *watchdog) run(r *supervise.Run) {
 	checking := r.Work("checking the node")
 	for r.Proceed() {
 		checking.Begin()

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/consumer"
+	"github.com/sluicehq/sluice/actors/internal/partitiontest"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/actors/partition/partitiontest"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/membudget"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/sluicehq/sluice/actors/internal/partitiontest"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/actors/partition/partitiontest"
 	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/internal/topic/logscan"
 	"github.com/sluicehq/sluice/internal/topic/logscan/agedtest"

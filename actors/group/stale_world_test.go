@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/group"
-	"github.com/sluicehq/sluice/actors/partition/partitiontest"
+	"github.com/sluicehq/sluice/actors/internal/partitiontest"
 )
 
 // beforeOrders is the world of a node whose metadata lags.

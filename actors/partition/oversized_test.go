@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/actors/internal/partitiontest"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/actors/partition/partitiontest"
 	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 )

@@ -1,6 +1,7 @@
 package supervise_test
 
 import (
+	"log/slog"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -8,7 +9,6 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/sluicehq/sluice/actors/service/servicetest"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/task"
 )
@@ -20,7 +20,8 @@ func (idle) Receive(actor.Context) {}
 // One bug may panic in a goroutine of each request. That must not use up the actor's restarts.
 func TestPanicsOfManyGoroutinesRestartTheirActorOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		tree := servicetest.Tree()
+		log := slog.New(slog.DiscardHandler)
+		tree := supervise.NewTree(actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger { return log })), log)
 		props := tree.Props("peer", supervise.Default, func() actor.Actor { return idle{} })
 		if _, err := tree.System().Root.WithGuardian(tree.Guardian()).SpawnNamed(props, "peer"); err != nil {
 			t.Fatal(err)

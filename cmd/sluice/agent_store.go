@@ -11,12 +11,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/agentstore"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/daemon"
 	"github.com/sluicehq/sluice/runtime/deploy"
-	"github.com/sluicehq/sluice/runtime/storeplace"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -34,7 +34,7 @@ func (f *agentFlags) findStore(cmd *cobra.Command, cfg config.Node, def deploy.D
 		Agent: &t.Agents[0], OtherAgents: t.Origin.OtherAgents, Definition: def, URIs: f.conf.URIs,
 		Home: home, Data: cfg.Dir, KeyFile: cfg.EncryptionKeyFile, Drain: cfg.Drain, DryRun: f.dryRun,
 		DataOfImage: config.IsImageData(f.node.origins), LeaveBacklog: f.leaveBacklog,
-		AccountHome: agentstore.AccountHome(), MachineDir: storeplace.MachineDir,
+		AccountHome: agentstore.AccountHome(), MachineDir: storedir.MachineDir,
 		Log: cli.NewLogger(cmd.ErrOrStderr(), cfg.LogLevel),
 	})
 	if err != nil {
@@ -58,7 +58,7 @@ func guardBacklogs(cmd *cobra.Command, o *daemon.Options, named, leave bool) (*a
 	home, _ := os.UserHomeDir() // the registry needs none
 	served := agentstore.NewServed(agentstore.Request{
 		Node: cfg.Name, Data: cfg.Dir, DataOfNode: !named, LeaveBacklog: leave,
-		Home: home, AccountHome: agentstore.AccountHome(), MachineDir: storeplace.MachineDir,
+		Home: home, AccountHome: agentstore.AccountHome(), MachineDir: storedir.MachineDir,
 		KeyFile: cfg.EncryptionKeyFile, Drain: cfg.Drain, Log: cli.NewLogger(cmd.ErrOrStderr(), cfg.LogLevel),
 	}, o.Definitions)
 	for _, def := range o.Definitions {
@@ -90,7 +90,7 @@ func findNodeStore(cmd *cobra.Command, cfg config.Node, folder string, origins [
 	home, _ := os.UserHomeDir() // Store says so if it needs one
 	node := agentstore.Node{
 		Name: cfg.Name, Origins: origins, Data: cfg.Dir,
-		Home: home, InHome: filepath.Join(".sluice", folder), MachineDir: storeplace.MachineDir,
+		Home: home, InHome: filepath.Join(".sluice", folder), MachineDir: storedir.MachineDir,
 	}
 	dir, err := node.Store()
 	if err != nil {

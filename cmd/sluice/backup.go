@@ -5,7 +5,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/datadir"
-	"github.com/sluicehq/sluice/runtime/storeplace"
+	"github.com/sluicehq/sluice/internal/storedir"
 )
 
 func newBackup() *cobra.Command {
@@ -29,7 +29,7 @@ The backup of an encrypted node is encrypted. The key file is needed only if the
 	datadir.WithKeyFile(cmd)
 	datadir.WithDisks(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return datadir.Backup(cmd, *form, storeplace.Follow(args[0]), args[1], thisBuild().Version)
+		return datadir.Backup(cmd, *form, storedir.Follow(args[0]), args[1], thisBuild().Version)
 	}
 	return cmd
 }

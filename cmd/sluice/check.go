@@ -5,7 +5,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/datadir"
-	"github.com/sluicehq/sluice/runtime/storeplace"
+	"github.com/sluicehq/sluice/internal/storedir"
 )
 
 func newCheck() *cobra.Command {
@@ -28,7 +28,7 @@ in the dead-letter queues.`,
 	datadir.WithKeyFile(cmd)
 	datadir.WithDisks(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return datadir.Check(cmd, *form, storeplace.Follow(args[0]))
+		return datadir.Check(cmd, *form, storedir.Follow(args[0]))
 	}
 	return cmd
 }

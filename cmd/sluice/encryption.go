@@ -9,10 +9,10 @@ import (
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/datadir"
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/runtime/daemon"
 	"github.com/sluicehq/sluice/runtime/deploy"
-	"github.com/sluicehq/sluice/runtime/storeplace"
 )
 
 func newEncryption() *cobra.Command {
@@ -140,7 +140,7 @@ skipped, and the exit code is then 74.`,
   sluice encryption dead-letters data data/dead-letters/a1/k1.jsonl --encryption-key-file keys`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return datadir.PrintDeadLetters(cmd, storeplace.Follow(args[0]), args[1:], unredacted)
+			return datadir.PrintDeadLetters(cmd, storedir.Follow(args[0]), args[1:], unredacted)
 		},
 	}
 	cmd.Flags().BoolVar(&unredacted, "unredacted", false, "also print events that have not passed their source's masking")

@@ -114,16 +114,3 @@ func TestHelpCallsNoNumberAString(t *testing.T) {
 		})
 	})
 }
-
-func TestClusterLinesIsAnAliasOfClusterDirect(t *testing.T) {
-	for _, flag := range []string{"--cluster-direct", "--cluster-lines"} {
-		cmd := &cobra.Command{}
-		flags := withNodeFlags(cmd, nil, "cluster-direct")
-		if err := cmd.ParseFlags([]string{flag, "off"}); err != nil {
-			t.Fatal(err)
-		}
-		if n, err := flags.read(); err != nil || n.Cluster.Lines != "off" {
-			t.Errorf("%s off: got %q and %v", flag, n.Cluster.Lines, err)
-		}
-	}
-}

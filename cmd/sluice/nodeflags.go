@@ -10,8 +10,8 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/help"
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/runtime/config"
-	"github.com/sluicehq/sluice/runtime/storeplace"
 )
 
 // nodeFlags are the settings of runtime/config as flags of a command.
@@ -73,9 +73,6 @@ func withNodeFlags(cmd *cobra.Command, standard map[string]string, names ...stri
 			}
 		}
 	}
-	cmd.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-		return pflag.NormalizedName(config.Canonical(name))
-	})
 	cmd.Flags().StringVar(&f.file, "settings", "", "YAML file of settings; its keys are the names of these flags")
 	return f
 }
@@ -104,7 +101,7 @@ func (f *nodeFlags) read() (config.Node, error) {
 		f.cmd.PrintErrln("warning:", warning)
 	}
 	n, origins, err := config.Read(in)
-	f.origins, n.Dir = origins, storeplace.Follow(n.Dir)
+	f.origins, n.Dir = origins, storedir.Follow(n.Dir)
 	if err != nil {
 		return n, &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}

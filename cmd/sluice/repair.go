@@ -5,7 +5,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/datadir"
-	"github.com/sluicehq/sluice/runtime/storeplace"
+	"github.com/sluicehq/sluice/internal/storedir"
 )
 
 func newRepair() *cobra.Command {
@@ -33,7 +33,7 @@ lost disk must be named with --lost-disk. Replicas on it are truncated, and fetc
 	truncate := cmd.Flags().Bool("truncate-replicas", false, "also truncate replicated partitions at their first damaged batch")
 	lost := cmd.Flags().StringSlice("lost-disk", nil, "an offline data disk that is lost for good; repeat the flag for several")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return datadir.Repair(cmd, *form, storeplace.Follow(args[0]), *accept, *truncate, *lost)
+		return datadir.Repair(cmd, *form, storedir.Follow(args[0]), *accept, *truncate, *lost)
 	}
 	return cmd
 }

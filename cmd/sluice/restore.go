@@ -10,9 +10,9 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cluster"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/datadir"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/backup"
-	"github.com/sluicehq/sluice/runtime/storeplace"
 )
 
 func newRestore() *cobra.Command {
@@ -111,7 +111,7 @@ read, until --take-over-tier lets the new one delete them. See docs/operate/reco
 		if *check {
 			return datadir.CheckBackups(cmd, *form, args)
 		}
-		args[len(args)-1] = storeplace.Follow(args[len(args)-1])
+		args[len(args)-1] = storedir.Follow(args[len(args)-1])
 		return datadir.Restore(cmd, *form, args, *dryRun, o)
 	}
 	return cmd

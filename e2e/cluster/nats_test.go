@@ -57,9 +57,9 @@ func TestNodesWithAndWithoutDirectConnectionsFormOneCluster(t *testing.T) {
 	t.Parallel()
 	c := harness.PrepareCluster(t, harness.ClusterSettings{})
 	fixed, free, plain := c.Nodes[1], c.Nodes[2], c.Nodes[3]
-	fixed.Args = append(fixed.Args, "--cluster-lines", "6223")
-	plain.Args = append(plain.Args, "--cluster-lines", "off")
-	free.Wrap = []string{"env", "SLUICE_CLUSTER_LINES=any"}
+	fixed.Args = append(fixed.Args, "--cluster-direct", "6223")
+	plain.Args = append(plain.Args, "--cluster-direct", "off")
+	free.Wrap = []string{"env", "SLUICE_CLUSTER_DIRECT=any"}
 	c.StartAll()
 	tr := c.Begin(harness.Choices(t, 1600), "orders", 6, 3)
 	harness.Until(t, "two nodes are connected directly", func() bool { return fixed.DirectPeers() == 1 && free.DirectPeers() == 1 })

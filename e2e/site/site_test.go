@@ -242,7 +242,7 @@ func newSite(t *testing.T, overrides ...func(*layout)) *site {
 	c.Args = append(c.Args, "--broker-configs", brokerConfigs+" "+trustIssuer(s)+" "+enableTokens(s), "--sasl-mechanisms", "SCRAM-SHA-512,OAUTHBEARER",
 		"--offsets-topic-num-partitions", fmt.Sprint(coordinators), "--transaction-state-log-num-partitions", fmt.Sprint(coordinators))
 	if !s.layout.directConnections {
-		c.Args = append(c.Args, "--cluster-lines", "off")
+		c.Args = append(c.Args, "--cluster-direct", "off")
 	}
 	if s.layout.tier {
 		harness.Must(t, os.Mkdir(s.path("tier"), 0o700))

@@ -34,7 +34,7 @@ var exemptions = map[string][]string{
 		"topologies/kinds query.timeout",
 	},
 	"a file's date, for which sluice never waits": {
-		"runtime/storeplace keepFor",
+		"runtime/internal/storeplace keepFor",
 	},
 	"the memory of a statistic, which a unit test ages": {
 		"actors/partition peakMemory",

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/socketpath"
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/internal/text/servertext"
-	"github.com/sluicehq/sluice/runtime/storeplace"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -65,9 +65,9 @@ func NewClient(server string) (*Client, error) {
 	}
 	c.base, c.socket = "http://localhost", true
 	c.http.Transport = &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		socket := storeplace.Follow(path)
+		socket := storedir.Follow(path)
 		if filepath.Base(path) == SocketName {
-			socket = filepath.Join(storeplace.Follow(filepath.Dir(path)), SocketName)
+			socket = filepath.Join(storedir.Follow(filepath.Dir(path)), SocketName)
 		}
 		if info, err := os.Stat(socket); err == nil && info.IsDir() { // a starting node creates it
 			socket = filepath.Join(socket, SocketName)

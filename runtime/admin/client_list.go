@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/runtime/storeplace"
 )
 
 // serversMax bounds a list of servers.
@@ -85,7 +85,7 @@ func isServer(entry string) bool {
 }
 
 func exists(path string) bool {
-	_, err := os.Stat(storeplace.Follow(path))
+	_, err := os.Stat(storedir.Follow(path))
 	return err == nil
 }
 

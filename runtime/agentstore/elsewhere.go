@@ -14,7 +14,7 @@ import (
 	"github.com/sluicehq/sluice/internal/text/servertext"
 	"github.com/sluicehq/sluice/internal/text/shellword"
 	"github.com/sluicehq/sluice/persistence"
-	"github.com/sluicehq/sluice/runtime/storeplace"
+	"github.com/sluicehq/sluice/runtime/internal/storeplace"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 
 	"github.com/sluicehq/sluice/persistence"
-	"github.com/sluicehq/sluice/runtime/storeplace"
+	"github.com/sluicehq/sluice/runtime/internal/storeplace"
 )
 
 // Node describes a process that may run many agents: an edge host, or sluice serve.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sluicehq/sluice/runtime/storeplace"
+	"github.com/sluicehq/sluice/runtime/internal/storeplace"
 )
 
 // candidate is a store, and how its owner compares with the starting agent. The rule reads nothing else.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/runtime/storeplace"
+	"github.com/sluicehq/sluice/runtime/internal/storeplace"
 )
 
 func TestTheStrongestClaimWinsWhicheverStoreWasUsedLast(t *testing.T) {

@@ -22,7 +22,7 @@ import (
 	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/deploy"
-	"github.com/sluicehq/sluice/runtime/storeplace"
+	"github.com/sluicehq/sluice/runtime/internal/storeplace"
 	"github.com/sluicehq/sluice/topologies"
 )
 

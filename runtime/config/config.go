@@ -121,7 +121,7 @@ var settings = []setting{
 	{"schema-registry-ca", "", "PEM file with the CA certificates that verify --schema-registry; empty: the system's CAs", text(func(n *Node) *string { return &n.SchemaRegistryCA })},
 	{"cluster", "", "HOST:PORT to listen on for other nodes (port 0: any free one); empty: a standalone node", text(func(n *Node) *string { return &n.Cluster.Listen })},
 	{"cluster-advertise", "", "HOST:PORT that other nodes are told to connect to (port 0: the one it listens on); empty: where the node listens", clusterAdvertise},
-	{"cluster-direct", "on", "on: replicate over direct connections to the --cluster port; off: through the NATS servers, which uses more CPU; --cluster-lines is an alias", clusterDirect},
+	{"cluster-direct", "on", "on: replicate over direct connections to the --cluster port; off: through the NATS servers, which uses more CPU", clusterDirect},
 	{"cluster-lost-after", "10m", "how long a node may be down before its replicas are reassigned; set the same on every node", lostAfter},
 	{"routes", "", "the --cluster addresses of other nodes: nats://HOST:PORT,nats://HOST:PORT", routes},
 	{"bootstrap", "", "the initial nodes of a new cluster, the same on each of them: n1,n2,n3; empty: join an existing cluster", bootstrap},
@@ -201,7 +201,7 @@ func Names() []string {
 // Meaning is the setting called name in a sentence, with its default.
 func Meaning(name string) (meaning, standard string) {
 	for _, s := range settings {
-		if s.name == Canonical(name) {
+		if s.name == name {
 			return s.meaning, s.standard
 		}
 	}
@@ -214,7 +214,7 @@ func Variable(name string) string {
 }
 
 func known(name string) bool {
-	return slices.Contains(Names(), Canonical(name))
+	return slices.Contains(Names(), name)
 }
 
 func text(field func(*Node) *string) func(*Node, string) error {

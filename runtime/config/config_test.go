@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/runtime/config"
-	"github.com/sluicehq/sluice/topologies"
-	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 func write(t *testing.T, text string) string {
@@ -77,34 +75,6 @@ func TestAnEmptyFileSaysNothing(t *testing.T) {
 	}
 }
 
-func component(c kinds.Category, name, typ string, texts map[string]string) topologies.Component {
-	kind, _ := kinds.Lookup(c, typ)
-	return topologies.Component{Name: name, Kind: kind, Settings: topologies.SettingsOf(c, typ, texts)}
-}
-
-func TestAnAgentsStoreLiesWhereItsConfigurationKeepsState(t *testing.T) {
-	home := t.TempDir() // the place depends on what the user may write
-	file := component(kinds.Channel, "c2", "file", map[string]string{"checkpointDir": "~/cp"})
-	memory := component(kinds.Channel, "c1", "memory", nil)
-	tail := component(kinds.Source, "r1", "TAILDIR", map[string]string{"positionFile": "/var/pos/p.json"})
-	for _, c := range []struct {
-		name  string
-		agent topologies.Agent
-		want  string
-	}{
-		{"file channel", topologies.Agent{Name: "a1", Channels: []topologies.Component{memory, file}, Sources: []topologies.Component{tail}}, home + "/cp.sluice"},
-		{"position file", topologies.Agent{Name: "a1", Channels: []topologies.Component{memory}, Sources: []topologies.Component{tail}}, "/var/pos/sluice-a1"},
-		{"neither", topologies.Agent{Name: "a1", Channels: []topologies.Component{memory}}, home + "/.flume/sluice/a1"},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			got, why, err := config.AgentDir(&c.agent, home)
-			if err != nil || got != c.want || !strings.HasPrefix(why, "new, ") {
-				t.Errorf("got %q (%s), %v; want %q, new", got, why, err, c.want)
-			}
-		})
-	}
-}
-
 func TestABrokersNumberIsThatOfItsName(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -124,9 +94,9 @@ func TestANodeOfAClusterSaysWhereItMeetsTheOthers(t *testing.T) {
 		{"a fourth", "node: n4\ncluster: 127.0.0.1:6222\nroutes: a:6222\n", ""},
 		{"external", "node: n1\nnats-url: nats://a:4222\nbootstrap: n1,n2,n3\n", ""},
 		{"by number", "node: east\nbroker-id: 4\ncluster: 127.0.0.1:6222\nroutes: a:6222\n", ""},
-		{"direct on any port", "node: n4\ncluster: 127.0.0.1:6222\nroutes: a:6222\ncluster-lines: any\n", ""},
-		{"direct on a port", "node: n4\ncluster: 127.0.0.1:6222\nroutes: a:6222\ncluster-lines: 6223\n", ""},
-		{"direct off", "node: n4\ncluster: 127.0.0.1:6222\nroutes: a:6222\ncluster-lines: off\n", ""},
+		{"direct on any port", "node: n4\ncluster: 127.0.0.1:6222\nroutes: a:6222\ncluster-direct: any\n", ""},
+		{"direct on a port", "node: n4\ncluster: 127.0.0.1:6222\nroutes: a:6222\ncluster-direct: 6223\n", ""},
+		{"direct off", "node: n4\ncluster: 127.0.0.1:6222\nroutes: a:6222\ncluster-direct: off\n", ""},
 		{"direct misspelt", "node: n4\ncluster: 127.0.0.1:6222\nroutes: a:6222\ncluster-direct: of\n", "neither on nor off"},
 		{"nowhere", "node: n1\nbootstrap: n1,n2,n3\n", "need either cluster"},
 		{"both", "node: n1\ncluster: 127.0.0.1:1\nnats-url: nats://a:4222\n", "not both"},

@@ -68,14 +68,14 @@ func Read(in Input) (Node, []Origin, error) {
 	}
 	given := map[string][]Origin{} // the strongest place first
 	for _, s := range settings {
-		if as, v, ok := lookup(in.Flags, s.name, verbatim); ok {
-			given[s.name] = append(given[s.name], Origin{as, v, "flag"})
+		if v, ok := in.Flags[s.name]; ok {
+			given[s.name] = append(given[s.name], Origin{s.name, v, "flag"})
 		}
-		if as, v, ok := lookup(environ, s.name, Variable); ok {
-			given[s.name] = append(given[s.name], Origin{as, v, Variable(as)})
+		if v, ok := environ[Variable(s.name)]; ok {
+			given[s.name] = append(given[s.name], Origin{s.name, v, Variable(s.name)})
 		}
-		if as, v, ok := lookup(file, s.name, verbatim); ok {
-			given[s.name] = append(given[s.name], Origin{as, v, in.File})
+		if v, ok := file[s.name]; ok {
+			given[s.name] = append(given[s.name], Origin{s.name, v, in.File})
 		}
 	}
 	kafkas, err := readServerProperties(in, given, environ)
@@ -94,7 +94,7 @@ func Read(in Input) (Node, []Origin, error) {
 func (in Input) apply(given map[string][]Origin, kafkas *serverprops.Result) (n Node, origins []Origin, err error) {
 	for _, s := range settings {
 		o := Origin{s.name, s.standard, "default"}
-		if _, v, ok := lookup(in.Standard, s.name, verbatim); ok {
+		if v, ok := in.Standard[s.name]; ok {
 			o.Value = v
 		}
 		if v, ok := kafkas.Settings[s.name]; ok {
@@ -191,7 +191,7 @@ func parseFile(path string, content []byte) (map[string]string, error) {
 	values := map[string]string{}
 	for i := 0; i+1 < len(top.Content); i += 2 {
 		key, value := top.Content[i], top.Content[i+1]
-		switch _, _, twice := lookup(values, Canonical(key.Value), verbatim); {
+		switch _, twice := values[key.Value]; {
 		case !known(key.Value):
 			return nil, fmt.Errorf("%s:%d: unknown setting %q; there are: %s", path, key.Line, key.Value, strings.Join(Names(), ", "))
 		case value.Kind != yaml.ScalarNode:
@@ -226,4 +226,9 @@ func FileWarnings(path string) (warnings []string) {
 		}
 	}
 	return warnings
+}
+
+// IsImageData reports whether the data directory is the one that sluice's image sets, and no choice of the user's.
+func IsImageData(origins []Origin) bool {
+	return slices.Contains(origins, Origin{"data", serverprops.ImageData, Variable("data")})
 }

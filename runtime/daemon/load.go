@@ -14,7 +14,6 @@ import (
 	"github.com/sluicehq/sluice/topologies/javaclass"
 	"github.com/sluicehq/sluice/topologies/kinds"
 	"github.com/sluicehq/sluice/topologies/load"
-	"github.com/sluicehq/sluice/topologies/tlsprops"
 )
 
 // LoadOptions say how Load judges a definition.
@@ -67,7 +66,6 @@ func (l loader) load(d deploy.Definition) (*topologies.Topology, []topologies.Fa
 	if err != nil {
 		return unreadable(err)
 	}
-	tlsprops.AddSystem(t, d.Properties)
 	clientprops.AddSystem(t, d.Properties)
 	addUserHome(t, d.Properties)
 	if l.policy != nil {

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies"
@@ -116,7 +116,7 @@ func (d *Deployments) follow(ctx context.Context) error {
 	})
 	err := d.adopt(ctx)
 	ctx = context.WithoutCancel(ctx)
-	reconciler := service.New("deploy-reconciler", func(r *service.Run) { d.keepUp(ctx, r.Ctx.Done(), r.Proceed) })
+	reconciler := supervise.NewService("deploy-reconciler", func(r *supervise.Run) { d.keepUp(ctx, r.Ctx.Done(), r.Proceed) })
 	owner := task.Logged(d.log, "deploy reconciler")
 	if node, ok := d.registry.(supervisor); !ok || node.Supervise(reconciler) != nil {
 		task.Keep(d.closed, owner, func() { d.keepUp(ctx, nil, func() bool { return true }) })
@@ -131,7 +131,7 @@ func (d *Deployments) follow(ctx context.Context) error {
 
 // supervisor is a Registry whose node has an actor tree.
 type supervisor interface {
-	Supervise(*service.Service) error
+	Supervise(*supervise.Service) error
 }
 
 // fence stops movable agents when the node loses its lease, until Close. It is not left to

@@ -10,10 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/service"
-	"github.com/sluicehq/sluice/actors/service/servicetest"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/runtime/deploy"
+	"github.com/sluicehq/sluice/runtime/internal/servicetest"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -195,7 +194,7 @@ type supervised struct {
 	tree *supervise.Tree
 }
 
-func (s supervised) Supervise(reconciler *service.Service) error {
+func (s supervised) Supervise(reconciler *supervise.Service) error {
 	return reconciler.Start(s.tree, nil)
 }
 

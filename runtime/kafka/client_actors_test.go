@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"io"
+	"log/slog"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -12,15 +13,22 @@ import (
 
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/actors/partition/partitiontest"
+	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/runtime/internal/servicetest"
 )
 
 // The bubble also fails the test if a goroutine is left behind.
 func TestAConnectionAndItsActorsEndTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(time.Minute) }) // for protoactor's dead-letter throttle
-		node := partitiontest.New(t)
-		b, err := broker.Start(t.Context(), broker.Env{Store: node.Store, Tree: node.Tree, Log: partitiontest.Quiet, Settings: broker.Settings{
+		log, tree := slog.New(slog.DiscardHandler), servicetest.Tree()
+		t.Cleanup(tree.System().Shutdown)
+		store, err := persistence.Open(t.TempDir(), persistence.Options{Log: log, MinFree: 1 << 20, Fatal: func(err error) { t.Errorf("the store stopped: %v", err) }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { store.Close() })
+		b, err := broker.Start(t.Context(), broker.Env{Store: store, Tree: tree, Log: log, Settings: broker.Settings{
 			Node: 1, Settings: controller.Settings{NumPartitions: 1, Factor: 1}, OffsetsPartitions: 1, TransactionsPartitions: 1,
 		}})
 		if err != nil {
@@ -32,7 +40,7 @@ func TestAConnectionAndItsActorsEndTogether(t *testing.T) {
 		connect := func() *asker { return &asker{peer: newPeer(t, w.Connect())} }
 		clients := func() (paths []string) {
 			synctest.Wait()
-			for _, p := range node.Tree.Parts("broker") {
+			for _, p := range tree.Parts("broker") {
 				if p.Client != nil {
 					paths = append(paths, p.Path)
 				}
@@ -61,11 +69,11 @@ func TestAConnectionAndItsActorsEndTogether(t *testing.T) {
 			},
 			"kill producer": func(c *asker, _, producer string) error {
 				queueBehindPoll(c)
-				return node.Tree.Kill(producer, "test")
+				return tree.Kill(producer, "test")
 			},
 			"restart consumer": func(c *asker, consumer, _ string) error {
 				queueBehindPoll(c)
-				return node.Tree.Restart(consumer)
+				return tree.Restart(consumer)
 			},
 		} {
 			c := connect()

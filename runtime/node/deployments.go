@@ -14,7 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/deploy"
@@ -43,7 +43,7 @@ func (h *agentHost) Registry() admin.Registry {
 }
 
 // Supervise puts the deploy reconciler into the node's tree.
-func (d deployments) Supervise(s *service.Service) error { return s.Start(d.env.tree, nil) }
+func (d deployments) Supervise(s *supervise.Service) error { return s.Start(d.env.tree, nil) }
 
 func (d deployments) control() controller.Ref { return d.cluster.Broker().Controller() }
 

@@ -23,8 +23,10 @@ var storeFallbacks = map[string]struct{ property, variable string }{
 
 // AddSystem gives the Kafka components of t the stores and the login that the system
 // properties (-Dkey=value) name, where a client needs them and has none of its own.
-// They become settings, so a reload restarts the components whose login has changed.
+// Other sources and sinks get their TLS settings likewise. They become settings,
+// so a reload restarts the components whose login has changed.
 func AddSystem(t *topologies.Topology, properties map[string]string) {
+	addSystemTLS(t, properties)
 	system := jaas.FromEnvironment(os.Getenv)
 	maps.Copy(system, properties)
 	for _, a := range t.Agents {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/period"
 )
 
@@ -30,7 +30,7 @@ type coordinator struct {
 }
 
 // coordinate starts from the metadata alone, as on a new controller.
-func (s *Service) coordinate(run *service.Run) {
+func (s *Service) coordinate(run *supervise.Run) {
 	c := &coordinator{Service: s, timers: map[string]*timers{}, withoutHosts: map[string]int{}}
 	Every(coordinateEvery, c.pass)(run)
 }

@@ -4,17 +4,16 @@ import (
 	"context"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 // Loops are the fleet's actors on a node or a host. Stop comes after the last Start.
-type Loops []*service.Service
+type Loops []*supervise.Service
 
 // Start runs work as an actor at the top of the tree.
-func (l *Loops) Start(tree *supervise.Tree, name string, work func(*service.Run)) error {
-	loop := service.New(name, work)
+func (l *Loops) Start(tree *supervise.Tree, name string, work func(*supervise.Run)) error {
+	loop := supervise.NewService(name, work)
 	*l = append(*l, loop)
 	return loop.Start(tree, nil)
 }
@@ -31,8 +30,8 @@ func (l *Loops) Stop() {
 
 // Every returns work that calls pass after each interval. Only Stop cancels a pass, and a kill
 // does not: the pass may be changing a deployment.
-func Every(interval time.Duration, pass func(context.Context)) func(*service.Run) {
-	return func(run *service.Run) {
+func Every(interval time.Duration, pass func(context.Context)) func(*supervise.Run) {
+	return func(run *supervise.Run) {
 		for backoff.Sleep(run.Ctx, interval) && run.Proceed() {
 			pass(run.Life)
 		}

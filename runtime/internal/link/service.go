@@ -8,7 +8,6 @@ import (
 
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
@@ -110,7 +109,7 @@ func (s *Service) Start() (stop func()) {
 		}
 	})
 	var actors task.Group
-	for _, actor := range []*service.Service{service.New(fetcherActor, s.runFetchers), service.New(syncActor, s.runSyncs)} {
+	for _, actor := range []*supervise.Service{supervise.NewService(fetcherActor, s.runFetchers), supervise.NewService(syncActor, s.runSyncs)} {
 		actors.Start(func() {
 			if <-used.Done(); life.Err() != nil {
 				return
@@ -133,7 +132,7 @@ func (s *Service) Start() (stop func()) {
 // copies reports whether a link fetches records now.
 func copies(l linkmeta.Link) bool { return l.State == linkapi.Mirroring && l.From != "" }
 
-func (s *Service) runFetchers(run *service.Run) {
+func (s *Service) runFetchers(run *supervise.Run) {
 	s.forEachLink(run, copies, func(ctx context.Context, l linkmeta.Link) {
 		f := fetcher.New(s.node, l, run)
 		s.mu.Lock()
@@ -150,7 +149,7 @@ func (s *Service) runFetchers(run *service.Run) {
 	})
 }
 
-func (s *Service) runSyncs(run *service.Run) {
+func (s *Service) runSyncs(run *supervise.Run) {
 	s.forEachLink(run, func(linkmeta.Link) bool { return s.node.Coordinates() }, func(ctx context.Context, l linkmeta.Link) {
 		state := s.stateOf(l.Name)
 		if copies(l) {
@@ -181,7 +180,7 @@ func finishOperations(ctx context.Context, s *syncer.Turn) {
 }
 
 // forEachLink runs work for each wanted link, and starts it again when the link changes.
-func (s *Service) forEachLink(run *service.Run, wanted func(linkmeta.Link) bool, work func(context.Context, linkmeta.Link)) {
+func (s *Service) forEachLink(run *supervise.Run, wanted func(linkmeta.Link) bool, work func(context.Context, linkmeta.Link)) {
 	running := map[int64]context.CancelFunc{} // by version: a request writes one link
 	for ; run.Proceed(); backoff.Sleep(run.Ctx, cluster.PollEvery) {
 		next := map[int64]context.CancelFunc{}

@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/period"
@@ -58,7 +57,7 @@ type Stats struct {
 // Scrubber is the scrub of one store.
 type Scrubber struct {
 	o       Options
-	service *service.Service
+	service *supervise.Service
 
 	// These belong to run.
 	progress         progress
@@ -76,7 +75,7 @@ func Start(o Options) *Scrubber {
 	}
 	o.Interval = period.Scrub.Of(o.Interval)
 	s := &Scrubber{o: o}
-	s.service = service.New(o.Source.Name(), func(r *service.Run) { s.run(r.Ctx) })
+	s.service = supervise.NewService(o.Source.Name(), func(r *supervise.Run) { s.run(r.Ctx) })
 	s.load()
 	s.count(func(*Stats) {})
 	if err := s.service.Start(o.Tree, nil); err != nil {

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/runtime/internal/scrub"
@@ -38,7 +38,7 @@ type Service struct {
 	keeper   atomic.Pointer[backup.Keeper]
 	access   atomic.Pointer[watched.AccessCheck]
 	scrubber atomic.Pointer[scrub.Scrubber]
-	actor    *service.Service
+	actor    *supervise.Service
 	stop     stopState
 	// From the start of the node's stop, delivering is set until its sinks are done, and draining until its uploads are.
 	delivering, draining atomic.Bool

@@ -11,7 +11,6 @@ import (
 
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
@@ -87,14 +86,14 @@ func New(o Options) *Service {
 		},
 	}
 	s.driver, s.leader = restore.NewDriver(restores), restore.Leader{Env: restores}
-	s.actor = service.New("tier", s.run)
+	s.actor = supervise.NewService("tier", s.run)
 	return s
 }
 
 func (s *Service) client() (*kgo.Client, error) { return s.Client(kgo.ClientID("sluice-tier")) }
 
 // run connects the parts that last for one run of the actor, and repeats their passes.
-func (s *Service) run(run *service.Run) {
+func (s *Service) run(run *supervise.Run) {
 	s.store.ReportTo(run)
 	u := upload.New(&upload.Env{
 		Cluster: s.cluster, Guard: s.guard, Peers: s.peers, Tier: s.tier, Catalogs: s.catalogs, Disk: s.Disk, Log: s.Log,
@@ -129,7 +128,7 @@ func (s *Service) accessProbe() (name string, mayWrite bool) {
 }
 
 // repeat calls pass until the run ends.
-func (s *Service) repeat(run *service.Run, wake <-chan struct{}, pass func(context.Context)) {
+func (s *Service) repeat(run *supervise.Run, wake <-chan struct{}, pass func(context.Context)) {
 	tick := time.NewTicker(min(s.Interval/10, 500*time.Millisecond))
 	defer tick.Stop()
 	for run.Proceed() {

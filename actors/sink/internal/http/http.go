@@ -11,12 +11,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/internal/tlsprops"
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/httpheader"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
-	"github.com/sluicehq/sluice/topologies/tlsprops"
 )
 
 // httpSink posts the body of each event to a URL. The status of the answer says what

@@ -3,8 +3,8 @@ package kafka
 import (
 	"testing"
 
+	"github.com/sluicehq/sluice/actors/internal/partitiontest"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/actors/partition/partitiontest"
 	"github.com/sluicehq/sluice/actors/producer"
 	"github.com/sluicehq/sluice/persistence/record"
 )

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/sluicehq/sluice/actors/internal/tlsprops"
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/sink/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/sink/sinktest"
@@ -18,7 +19,6 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
-	"github.com/sluicehq/sluice/topologies/tlsprops"
 )
 
 // agent is another agent's avro source.

@@ -19,11 +19,11 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/sluicehq/sluice/actors/internal/otlp"
+	"github.com/sluicehq/sluice/actors/internal/tlsprops"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/netio"
 	"github.com/sluicehq/sluice/internal/client/stall"
 	"github.com/sluicehq/sluice/topologies"
-	"github.com/sluicehq/sluice/topologies/tlsprops"
 )
 
 const (

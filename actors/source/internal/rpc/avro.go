@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"net"
 
+	"github.com/sluicehq/sluice/actors/internal/tlsprops"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/netio"
 	"github.com/sluicehq/sluice/internal/flumerpc/avrorpc"
 	"github.com/sluicehq/sluice/internal/flumerpc/calls"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
-	"github.com/sluicehq/sluice/topologies/tlsprops"
 )
 
 // avroSource takes the events that other agents send by Avro RPC.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 
+	"github.com/sluicehq/sluice/actors/internal/tlsprops"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/netio"
 	"github.com/sluicehq/sluice/internal/flumerpc/calls"
@@ -13,7 +14,6 @@ import (
 	"github.com/sluicehq/sluice/internal/security/gssapi"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
-	"github.com/sluicehq/sluice/topologies/tlsprops"
 )
 
 // thriftSource takes the events that clients send by Thrift.

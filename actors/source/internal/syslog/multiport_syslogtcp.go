@@ -8,12 +8,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/internal/tlsprops"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/netio"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/java/charsets"
 	"github.com/sluicehq/sluice/topologies"
-	"github.com/sluicehq/sluice/topologies/tlsprops"
 )
 
 // multiportSyslogTCP is syslogtcp on several ports. It knows less of what syslog

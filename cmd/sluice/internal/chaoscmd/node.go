@@ -14,8 +14,8 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
 	"github.com/sluicehq/sluice/internal/chaos"
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/runtime/admin"
-	"github.com/sluicehq/sluice/runtime/storeplace"
 )
 
 // requestTimeout is short because a paused node accepts connections and never answers.
@@ -38,7 +38,7 @@ func withNode(cmd *cobra.Command) func() (node, error) {
 		if filepath.Base(path) == admin.SocketName {
 			path = filepath.Dir(path)
 		}
-		path = storeplace.Follow(path)
+		path = storedir.Follow(path)
 		if info, err := os.Stat(path); err == nil && info.IsDir() {
 			n.dir = path
 		}

@@ -9,11 +9,11 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/differences"
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/agentstore"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/deploy"
-	"github.com/sluicehq/sluice/runtime/storeplace"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/load"
 )
@@ -33,8 +33,8 @@ func flumeBacklogs(ctx context.Context, t *topologies.Topology, def deploy.Defin
 		a, dir := &t.Agents[i], ""
 		store, err := agentstore.Find(ctx, agentstore.Request{
 			Agent: a, OtherAgents: slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name == a.Name }),
-			Definition: def, URIs: uris, Home: home, Data: storeplace.Follow(cmp.Or(data, os.Getenv(variable))),
-			DataOfImage: data == "" && config.IsImageData(environment), AccountHome: agentstore.AccountHome(), MachineDir: storeplace.MachineDir,
+			Definition: def, URIs: uris, Home: home, Data: storedir.Follow(cmp.Or(data, os.Getenv(variable))),
+			DataOfImage: data == "" && config.IsImageData(environment), AccountHome: agentstore.AccountHome(), MachineDir: storedir.MachineDir,
 			DryRun: true, Log: slog.New(slog.DiscardHandler),
 		})
 		if err == nil {

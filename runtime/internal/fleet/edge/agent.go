@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
-	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
@@ -100,7 +99,7 @@ func (a *Agent) Start(ctx context.Context, n Node) error {
 }
 
 func (a *Agent) startLink() error {
-	return a.loops.Start(a.node.Tree, "fleet-link", func(run *service.Run) { a.Run(run.Ctx, a, run.Proceed) })
+	return a.loops.Start(a.node.Tree, "fleet-link", func(run *supervise.Run) { a.Run(run.Ctx, a, run.Proceed) })
 }
 
 // Stop disconnects. It comes after the node has stopped, as its sinks drain through the link.

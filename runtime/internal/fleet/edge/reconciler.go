@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/text/servertext"
 	"github.com/sluicehq/sluice/runtime/deploy"
@@ -108,7 +108,7 @@ func (r *reconciler) Topologies() []fleet.HostTopology {
 }
 
 // reconcile begins with a pass, as the previous run may have taken a wake-up and not acted on it.
-func (r *reconciler) reconcile(run *service.Run) {
+func (r *reconciler) reconcile(run *supervise.Run) {
 	for run.Proceed() {
 		r.pass(context.WithoutCancel(run.Ctx)) // a change drains memory channels
 		every := retryEvery

@@ -11,7 +11,6 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
@@ -51,7 +50,7 @@ type backLoop struct {
 }
 
 // Loop runs until ctx ends. It never takes the link's turn.
-func Loop(ctx context.Context, run *service.Run, s *session.Session, state *State) {
+func Loop(ctx context.Context, run *supervise.Run, s *session.Session, state *State) {
 	defer s.Close()
 	l := backLoop{s: s, state: state, work: session.NewWork(run, "copying back the topics", s.Link.Name)}
 	l.work.Limit = session.SyncLimit

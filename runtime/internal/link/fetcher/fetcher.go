@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/internal/task"
@@ -39,7 +39,7 @@ const (
 type Fetcher struct {
 	*session.Node
 	link      linkmeta.Link
-	run       *service.Run
+	run       *supervise.Run
 	followers atomic.Pointer[[]*follower]
 	stale     atomic.Bool // the source's leaders may have moved
 	copied    atomic.Int64
@@ -48,7 +48,7 @@ type Fetcher struct {
 }
 
 // New returns a fetcher that does nothing before Run.
-func New(n *session.Node, l linkmeta.Link, run *service.Run) *Fetcher {
+func New(n *session.Node, l linkmeta.Link, run *supervise.Run) *Fetcher {
 	return &Fetcher{Node: n, link: l, run: run, Throttle: cluster.NewThrottle(l.Throttle)}
 }
 

@@ -3,7 +3,6 @@ package session
 import (
 	"time"
 
-	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
 )
 
@@ -17,7 +16,7 @@ const SyncLimit = 20 * time.Second
 func SubjectOf(link string) string { return "link/" + link }
 
 // NewWork returns a loop's work on a link, for the health of the node.
-func NewWork(run *service.Run, what, link string) *supervise.Work {
+func NewWork(run *supervise.Run, what, link string) *supervise.Work {
 	w := run.Work(what + " of link " + link)
 	w.Subject = SubjectOf(link)
 	return w

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/runtime/internal/link/cluster"
@@ -39,7 +39,7 @@ type Notifier struct {
 
 // Start sends a standby's notices until ctx ends. Each of the source's addresses has its own
 // loop, so that a dead one delays no other.
-func (s Notifier) Start(ctx context.Context, run *service.Run, l linkmeta.Link) {
+func (s Notifier) Start(ctx context.Context, run *supervise.Run, l linkmeta.Link) {
 	if !l.Standby {
 		return
 	}
@@ -59,7 +59,7 @@ func (s Notifier) Start(ctx context.Context, run *service.Run, l linkmeta.Link) 
 }
 
 // notifyBroker sends notices until one fails. The sync loop reports a source that does not answer.
-func (s Notifier) notifyBroker(ctx context.Context, run *service.Run, l linkmeta.Link) error {
+func (s Notifier) notifyBroker(ctx context.Context, run *supervise.Run, l linkmeta.Link) error {
 	source, err := cluster.ConnectSource(l)
 	if err != nil {
 		return err

@@ -14,7 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/topic/offsetgap/gapquery"
@@ -120,7 +120,7 @@ func (st *State) IsAhead() bool {
 }
 
 // Loop copies all but the records, until ctx ends. Each pass begins with a call of first.
-func Loop(ctx context.Context, run *service.Run, s *Turn, first func(context.Context, *Turn)) {
+func Loop(ctx context.Context, run *supervise.Run, s *Turn, first func(context.Context, *Turn)) {
 	defer s.Close()
 	state := s.State
 	syncing := session.NewWork(run, "copying the topics and offsets", s.Link.Name)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/runtime/internal/link/cluster"
@@ -91,7 +91,7 @@ func (v *verifySchedule) fail(p suspect, err error, began, now time.Time) {
 }
 
 // VerifyLoop compares a link's suspects, one at a time, until ctx ends.
-func VerifyLoop(ctx context.Context, run *service.Run, s *session.Session, throttle cluster.ThrottleFunc) {
+func VerifyLoop(ctx context.Context, run *supervise.Run, s *session.Session, throttle cluster.ThrottleFunc) {
 	defer s.Close()
 	verifying := session.NewWork(run, "verifying the copy", s.Link.Name)
 	defer verifying.Done()

@@ -12,7 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/kafka/coordwait"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/registry"
@@ -32,9 +32,9 @@ const (
 type writer struct {
 	topic   topic
 	replica *replica
-	service *service.Service
+	service *supervise.Service
 	started sync.Once
-	jobs    chan func(*service.Run)
+	jobs    chan func(*supervise.Run)
 
 	// These belong to the run.
 	settled term      // in which no append of unknown outcome is pending
@@ -49,8 +49,8 @@ type term struct {
 }
 
 func newWriter(t topic, r *replica) *writer {
-	w := &writer{topic: t, replica: r, jobs: make(chan func(*service.Run))}
-	w.service = service.New(ActorName, w.run)
+	w := &writer{topic: t, replica: r, jobs: make(chan func(*supervise.Run))}
+	w.service = supervise.NewService(ActorName, w.run)
 	return w
 }
 
@@ -67,7 +67,7 @@ func (w *writer) stop() {
 	w.service.Stop()
 }
 
-func (w *writer) run(run *service.Run) {
+func (w *writer) run(run *supervise.Run) {
 	tick := time.NewTicker(refreshEvery)
 	defer tick.Stop()
 	loading := run.Work("loading the schemas")
@@ -117,7 +117,7 @@ func (w *writer) submit(ctx context.Context, q registry.Request, allow func(regi
 	w.start()
 	var body []byte
 	done := make(chan error, 1)
-	job := func(run *service.Run) {
+	job := func(run *supervise.Run) {
 		err := errors.New("its writer has failed")
 		defer func() { done <- err }()
 		ctx, cancel := context.WithCancel(ctx)

@@ -12,7 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/task"
 )
@@ -69,7 +68,7 @@ type Log struct {
 
 	// These are nil in a log from New, which has no goroutine.
 	wake, stopped chan struct{}
-	writer        *service.Service
+	writer        *supervise.Service
 	closing       sync.Once
 
 	mu         sync.Mutex
@@ -98,7 +97,7 @@ func Open(o Options) (*Log, error) {
 		out: out, node: o.Node, log: log, limiter: newLimiter(), written: make(chan struct{}),
 		wake: make(chan struct{}, 1), stopped: make(chan struct{}),
 	}
-	l.writer = service.New("audit-writer", l.run)
+	l.writer = supervise.NewService("audit-writer", l.run)
 	if err := l.writer.Start(o.Tree, nil); err != nil {
 		return nil, errors.Join(err, out.close())
 	}
@@ -185,7 +184,7 @@ func (l *Log) divert(e entry) {
 }
 
 // run is one incarnation of the writer. It begins with what an earlier one has left.
-func (l *Log) run(r *service.Run) {
+func (l *Log) run(r *supervise.Run) {
 	window := time.NewTicker(summaryWindow)
 	defer window.Stop()
 	for summarize := false; r.Proceed(); {

@@ -15,8 +15,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/service/servicetest"
 	"github.com/sluicehq/sluice/runtime/internal/security"
+	"github.com/sluicehq/sluice/runtime/internal/servicetest"
 )
 
 // disk is a writer that can be full or stalled.

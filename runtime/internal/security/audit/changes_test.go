@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/service/servicetest"
 	"github.com/sluicehq/sluice/internal/testing/tier"
+	"github.com/sluicehq/sluice/runtime/internal/servicetest"
 )
 
 func TestFailedChangesAreLimitedLikeDenials(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/runtime/internal/security"
@@ -23,8 +23,8 @@ const (
 
 // Sweeper returns the service that removes expired tokens, at its start and then periodically.
 // If the node serves clients, the service also reports a wrong key as a problem of the node.
-func (ts *Tokens) Sweeper(log *slog.Logger, servesClients bool) *service.Service {
-	return service.New("token-sweeper", func(run *service.Run) {
+func (ts *Tokens) Sweeper(log *slog.Logger, servesClients bool) *supervise.Service {
+	return supervise.NewService("token-sweeper", func(run *supervise.Run) {
 		if servesClients {
 			run.Start(func() { ts.monitorKey(run) })
 		}
@@ -39,7 +39,7 @@ func (ts *Tokens) Sweeper(log *slog.Logger, servesClients bool) *service.Service
 	})
 }
 
-func (ts *Tokens) monitorKey(run *service.Run) {
+func (ts *Tokens) monitorKey(run *supervise.Run) {
 	work := run.Work("verifying delegation tokens")
 	for run.Proceed() {
 		work.Blocked(ts.current().checkKey(time.Now()))

@@ -15,7 +15,6 @@ import (
 
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence"
@@ -67,7 +66,7 @@ type Keeper struct {
 }
 
 // NewKeeper returns a Keeper for one run of the tier's actor.
-func NewKeeper(e *Env, checker *guard.Checker, run *service.Run) *Keeper {
+func NewKeeper(e *Env, checker *guard.Checker, run *supervise.Run) *Keeper {
 	k := &Keeper{Env: e, checker: checker}
 	k.writes.Work = run.Work("writing the catalog")
 	k.pointWork = run.Work("making a restore point")

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/cluster/ownership"
 	"github.com/sluicehq/sluice/internal/tierstore"
@@ -32,7 +32,7 @@ type Checker struct {
 }
 
 // NewChecker returns a Checker whose failures are work of run.
-func NewChecker(g *Guard, run *service.Run) *Checker {
+func NewChecker(g *Guard, run *supervise.Run) *Checker {
 	return &Checker{Env: g.Env, guard: g, checks: retry.Step{Work: run.Work("finding the cluster in the tier")}}
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence"
@@ -58,7 +58,7 @@ type Env struct {
 // jobEnv is what the jobs of a node share.
 type jobEnv struct {
 	*Env
-	run      *service.Run
+	run      *supervise.Run
 	lanes    [laneCount]lane
 	memory   *semaphore.Weighted
 	halted   atomic.Bool // the node stops, and uploads the rest by itself
@@ -82,7 +82,7 @@ type Uploader struct {
 }
 
 // New returns an Uploader for one run of the tier's actor.
-func New(e *Env, run *service.Run) *Uploader {
+func New(e *Env, run *supervise.Run) *Uploader {
 	shared := &jobEnv{Env: e, run: run, lanes: newLanes(), memory: semaphore.NewWeighted(e.UploadBytes)}
 	u := &Uploader{jobEnv: shared, Wake: make(chan struct{}, 1), jobs: map[partition.Ref]*job{}}
 	u.deletions.Work = run.Work("uploading deleted topics")

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/internal/tierstore/stores"
@@ -29,7 +28,7 @@ type AccessCheck struct {
 }
 
 // NewAccessCheck returns a check that does nothing before Run.
-func NewAccessCheck(tier *tierstore.Tier, log *slog.Logger, run *service.Run) *AccessCheck {
+func NewAccessCheck(tier *tierstore.Tier, log *slog.Logger, run *supervise.Run) *AccessCheck {
 	return &AccessCheck{tier: tier, log: log, work: run.Work("checking access to the tier")}
 }
 

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/tierstore"
 )
 
@@ -28,7 +28,7 @@ const deleteBatchLimit = time.Minute
 // show only when the client gives up, and a hung mount never.
 type Store struct {
 	tierstore.Store
-	run atomic.Pointer[service.Run] // nil before the first
+	run atomic.Pointer[supervise.Run] // nil before the first
 	// ReadOnly holds in the rehearsal of a restore, and on disks that may be a clone. Nothing should try a change then, and this makes sure of it.
 	ReadOnly func() bool
 	Silence  Silence
@@ -38,7 +38,7 @@ type Store struct {
 var ErrReadOnly = errors.New("the tier is read-only for a rehearsal, and until the node has found its cluster there")
 
 // ReportTo makes the requests from here on work of run.
-func (s *Store) ReportTo(run *service.Run) { s.run.Store(run) }
+func (s *Store) ReportTo(run *supervise.Run) { s.run.Store(run) }
 
 func (s *Store) begin(what string, bytes int) (done func(*error)) {
 	sending := time.Duration(bytes/slowestUploadBytes) * time.Second

@@ -5,6 +5,8 @@ import (
 	"os"
 	"slices"
 	"testing"
+
+	"github.com/sluicehq/sluice/internal/storedir"
 )
 
 func TestTheImageYieldsUnlessOnlyItsDirectoryIsAVolume(t *testing.T) {
@@ -35,7 +37,7 @@ func TestAFullRegistryForgetsOnlyMissingStores(t *testing.T) {
 	r := Registry{Machine: abs("."), Keys: []string{"f"}}
 	must(t, os.Mkdir("kept", 0o700), os.Mkdir("new", 0o700), r.Add(abs("kept"), false))
 	for i := range pruneAbove {
-		must(t, os.WriteFile(fmt.Sprint(r.inMachine(), "/", i), []byte(pointerPrefix+abs("gone")), 0o600))
+		must(t, os.WriteFile(fmt.Sprint(r.inMachine(), "/", i), storedir.Pointer(abs("gone")), 0o600))
 	}
 	must(t, r.Add(abs("new"), false))
 	left := withPrefix(r.inMachine()+"/", "")

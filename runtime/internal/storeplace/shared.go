@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/internal/durable"
+	"github.com/sluicehq/sluice/internal/storedir"
 )
 
 // Shared are the places that only an agent's name selects, so that all agents of that name
@@ -96,15 +97,15 @@ func (s Shared) First() Entry {
 // Link leaves one pointer to store in the home directory, if the agent has a lasting channel
 // without a checkpointDir. A tag is a dot, a word, an @ and 8 hex digits.
 func (s Shared) Link(store, tag string) error {
-	if !s.wantsPointer() || durable.SameFile(Follow(s.pointer()), store) {
+	if !s.wantsPointer() || durable.SameFile(storedir.Follow(s.pointer()), store) {
 		return nil
 	}
 	err := s.Point(store, tag)
-	if err != nil || !durable.SameFile(Follow(s.pointer()+tag), store) {
+	if err != nil || !durable.SameFile(storedir.Follow(s.pointer()+tag), store) {
 		return err
 	}
 	for _, other := range (Entry{Dir: s.pointer()}).tagged() {
-		if other.Dir != s.pointer()+tag && !isDir(other.Dir) && durable.SameFile(Follow(other.Dir), store) {
+		if other.Dir != s.pointer()+tag && !isDir(other.Dir) && durable.SameFile(storedir.Follow(other.Dir), store) {
 			err = errors.Join(err, os.Remove(other.Dir))
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/topologies"
@@ -91,7 +92,7 @@ func TestFlumeCannotDeleteTheStore(t *testing.T) {
 				id, _ = os.ReadFile(dir + "/id")
 			}
 			store := start(t, placesOf("c0", "c1"))
-			if got := Follow("c0/sluice"); store != abs("c0.sluice") || got != store {
+			if got := storedir.Follow("c0/sluice"); store != abs("c0.sluice") || got != store {
 				t.Errorf("the store is %s, and its old place leads to %s", store, got)
 			}
 			emptyAsFlume(t, "c0")

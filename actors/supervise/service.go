@@ -1,6 +1,4 @@
-// Package service puts a background loop that blocks into the actor tree, where it is
-// listed, killed, paused and restarted like any other actor.
-package service
+package supervise
 
 import (
 	"context"
@@ -9,7 +7,6 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/task"
 )
 
@@ -18,8 +15,9 @@ type Spawner interface {
 	SpawnNamed(props *actor.Props, name string) (*actor.PID, error)
 }
 
-// Service is an actor whose work runs in goroutines. Each start and restart is a Run. A
-// panic in one fails the actor, and the supervisor restarts it with backoff.
+// Service puts a loop that blocks into the tree, where it is listed, killed, paused and restarted
+// like any other actor. Each start and restart is a Run. A panic in one fails the actor, and the
+// supervisor restarts it with backoff.
 //
 // Runs never overlap: one starts when all goroutines of the last have returned.
 type Service struct {
@@ -31,11 +29,11 @@ type Service struct {
 	current *Run
 }
 
-// New returns a service that calls work in each run. name is also its kind in the tree.
-func New(name string, work func(*Run)) *Service { return &Service{name: name, work: work} }
+// NewService returns a service that calls work in each run. name is also its kind in the tree.
+func NewService(name string, work func(*Run)) *Service { return &Service{name: name, work: work} }
 
 // Start spawns the service's actor: at the top of the tree if parent is nil.
-func (s *Service) Start(tree *supervise.Tree, parent Spawner) error {
+func (s *Service) Start(tree *Tree, parent Spawner) error {
 	life, cancel := context.WithCancel(context.Background())
 	s.mu.Lock()
 	s.cancel = cancel
@@ -44,7 +42,7 @@ func (s *Service) Start(tree *supervise.Tree, parent Spawner) error {
 	if top {
 		parent = tree.System().Root.Copy().WithGuardian(tree.Guardian())
 	}
-	props := tree.Props(s.name, supervise.Default, func() actor.Actor { return &runner{service: s, tree: tree, life: life} })
+	props := tree.Props(s.name, Default, func() actor.Actor { return &runner{service: s, tree: tree, life: life} })
 	pid, err := parent.SpawnNamed(props, s.name)
 	if err != nil {
 		return fmt.Errorf("start %s: %w", s.name, err)
@@ -111,8 +109,8 @@ type Run struct {
 	Ctx  context.Context // ends with the run
 	Life context.Context // ends only with Stop
 
-	incarnation *supervise.Incarnation
-	tree        *supervise.Tree
+	incarnation *Incarnation
+	tree        *Tree
 	path        string
 	cancel      context.CancelFunc
 	owner       task.Owner
@@ -128,7 +126,7 @@ func (r *Run) Start(fn func()) {
 }
 
 // Work returns work that counts for the node's health until the run ends.
-func (r *Run) Work(what string) *supervise.Work { return r.incarnation.Work(what) }
+func (r *Run) Work(what string) *Work { return r.incarnation.Work(what) }
 
 // Proceed waits while the actor is paused, and reports whether the run goes on.
 func (r *Run) Proceed() bool {
@@ -141,7 +139,7 @@ func (r *Run) Proceed() bool {
 // runner is the actor of one run.
 type runner struct {
 	service *Service
-	tree    *supervise.Tree
+	tree    *Tree
 	life    context.Context
 	run     *Run
 }
@@ -151,7 +149,7 @@ func (a *runner) Receive(ctx actor.Context) {
 	switch ctx.Message().(type) {
 	case *actor.Started:
 		path := ctx.Self().Id
-		a.run = &Run{Life: a.life, incarnation: supervise.IncarnationOf(ctx), tree: a.tree, path: path, owner: a.tree.Owner(path)}
+		a.run = &Run{Life: a.life, incarnation: IncarnationOf(ctx), tree: a.tree, path: path, owner: a.tree.Owner(path)}
 		a.run.Ctx, a.run.cancel = context.WithCancel(a.life)
 		context.AfterFunc(a.run.incarnation.Context(), a.run.cancel)
 		a.service.launch(a.run)

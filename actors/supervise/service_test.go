@@ -1,4 +1,4 @@
-package service_test
+package supervise_test
 
 import (
 	"log/slog"
@@ -7,7 +7,6 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
 )
 
@@ -17,7 +16,7 @@ func TestAKilledServiceDoesNotWorkDuringItsBackoff(t *testing.T) {
 		system := actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger { return log }))
 		defer system.Shutdown()
 		tree := supervise.NewTree(system, log)
-		s := service.New("loop", func(r *service.Run) { <-r.Ctx.Done() })
+		s := supervise.NewService("loop", func(r *supervise.Run) { <-r.Ctx.Done() })
 		if err := s.Start(tree, nil); err != nil {
 			t.Fatal(err)
 		}

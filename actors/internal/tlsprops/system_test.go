@@ -4,13 +4,14 @@ import (
 	"maps"
 	"testing"
 
+	"github.com/sluicehq/sluice/actors/internal/tlsprops"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/clientprops"
 	"github.com/sluicehq/sluice/topologies/kinds"
-	"github.com/sluicehq/sluice/topologies/tlsprops"
 )
 
 func TestSystemPropertiesComeBehindAComponentsOwnAndBeforeTheEnvironment(t *testing.T) {
-	const keystores = "../../actors/source/testdata/keystores/"
+	const keystores = "../../source/testdata/keystores/"
 	t.Setenv("FLUME_SSL_KEYSTORE_PATH", keystores+"missing")
 	t.Setenv("FLUME_SSL_KEYSTORE_PASSWORD", "another")
 	system := map[string]string{"javax.net.ssl.keyStore": keystores + "java.p12", "javax.net.ssl.keyStorePassword": "changeit", "javax.net.ssl.trustStore": "a client's"}
@@ -30,7 +31,7 @@ func TestSystemPropertiesComeBehindAComponentsOwnAndBeforeTheEnvironment(t *test
 			maps.Copy(texts, c.own)
 			settings := topologies.SettingsOf(kinds.Source, c.kind, texts)
 			topology := &topologies.Topology{Agents: []topologies.Agent{{Sources: []topologies.Component{{Kind: settings.Kind(), Settings: settings}}}}}
-			tlsprops.AddSystem(topology, c.system)
+			clientprops.AddSystem(topology, c.system)
 			if _, err := tlsprops.Server(topology.Agents[0].Sources[0].Settings); (err == nil) != c.works {
 				t.Errorf("got %v, want it to work: %t", err, c.works)
 			}

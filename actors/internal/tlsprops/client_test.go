@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/internal/tlsprops"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
-	"github.com/sluicehq/sluice/topologies/tlsprops"
 )
 
 // certificateOf is a new one that host has signed itself, and a truststore with it.

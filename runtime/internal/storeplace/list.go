@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -56,7 +57,7 @@ func withPrefix(prefix, why string) (found []Entry) {
 // directories are those that places are or point to, each once.
 func directories(places []Entry) (found []Entry) {
 	for _, p := range places {
-		p.Dir = Follow(p.Dir)
+		p.Dir = storedir.Follow(p.Dir)
 		if isDir(p.Dir) && !holds(found, p.Dir) {
 			found = append(found, p)
 		}

@@ -7,36 +7,16 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/sluicehq/sluice/internal/durable"
-	"github.com/sluicehq/sluice/internal/encoding/bounded"
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/persistence"
 )
-
-const (
-	pointerPrefix   = "sluice store at "
-	pointerBytesMax = 8 << 10
-	pointerHopsMax  = 4
-)
-
-// Follow returns the path in the pointer at path, or path itself if that is no pointer.
-func Follow(path string) string {
-	for range pointerHopsMax {
-		text, _ := bounded.ReadRegular(path, pointerBytesMax) // whoever opens path reports the error
-		to, ok := strings.CutPrefix(strings.TrimSuffix(string(text), "\n"), pointerPrefix)
-		if !ok {
-			break
-		}
-		path = to
-	}
-	return path
-}
 
 // point writes a pointer to store, unless path is a directory or leads to another store. It
 // replaces a symbolic link, through which Flume would delete the store.
 func point(path, store string) error {
-	if to := Follow(path); isLink(path) {
+	if to := storedir.Follow(path); isLink(path) {
 		if target, err := filepath.EvalSymlinks(path); err == nil && persistence.Exists(target) && !durable.SameFile(target, store) {
 			store = target
 		}
@@ -46,7 +26,7 @@ func point(path, store string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
-	return durable.File{Path: path, Mode: 0o644}.Replace([]byte(pointerPrefix + store + "\n"))
+	return durable.File{Path: path, Mode: 0o644}.Replace(storedir.Pointer(store))
 }
 
 // Link leaves pointers to store in the checkpointDirs, where it is found once the channel
@@ -59,7 +39,7 @@ func (p *Places) Link(store string) error {
 		if slices.Index(p.checkpointDirs, dir) == 0 && holds(p.data, store) {
 			_ = point(dir+besideSuffix, store) // the parent need not be writable
 		}
-		if Follow(dir+besideSuffix) == store {
+		if storedir.Follow(dir+besideSuffix) == store {
 			if isLink(pointer.Dir) {
 				errs = append(errs, os.Remove(pointer.Dir))
 			}
@@ -79,7 +59,7 @@ func (p *Places) Unlink(store string, formerDirs []string) {
 	for _, dir := range append(p.Dirs(), formerDirs...) {
 		inside, former := filepath.Join(dir, "sluice"), !slices.Contains(p.Dirs(), dir)
 		for _, pointer := range []string{inside, inside + "." + p.agent.Name, dir + besideSuffix, p.record(dir).Dir} {
-			if to := Follow(pointer); to != pointer && durable.SameFile(to, store) == former {
+			if to := storedir.Follow(pointer); to != pointer && durable.SameFile(to, store) == former {
 				_ = os.Remove(pointer) // one that stays makes a start ask
 			}
 		}
@@ -111,7 +91,7 @@ func (p *Places) Record(store string) {
 // Vanished returns a recorded store that is gone with its pointers, if dir holds none, or "".
 func (p *Places) Vanished(dir string) string {
 	for _, r := range p.records() {
-		if to := Follow(r.Dir); to != r.Dir && !persistence.Exists(to) && !persistence.Exists(dir) {
+		if to := storedir.Follow(r.Dir); to != r.Dir && !persistence.Exists(to) && !persistence.Exists(dir) {
 			return to
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/sluicehq/sluice/internal/durable"
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -81,7 +82,7 @@ func (s Shared) Receive(dir, to string, log *slog.Logger) (now string, err error
 // warnOfMovedCopy names the original that stays if a move is killed in its last step.
 func (p *Places) warnOfMovedCopy(log *slog.Logger) {
 	for _, r := range withPrefix(p.recordsDir()+"/"+p.agent.Name+".", "") {
-		if left := Follow(r.Dir) + movedSuffix; isDir(left) {
+		if left := storedir.Follow(r.Dir) + movedSuffix; isDir(left) {
 			log.Warn("an interrupted move has left a copy of a store; delete it to free its disk", "copy", left)
 			return
 		}
@@ -105,7 +106,7 @@ func move(dir, to string, log *slog.Logger) (now string, err error) {
 	if err := durable.MakeDir(filepath.Dir(to), 0o700); err != nil {
 		return dir, err
 	}
-	if Follow(to) == dir {
+	if storedir.Follow(to) == dir {
 		_ = os.Remove(to) // if it stays, the rename fails
 	}
 	if isLink(dir) {

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/sluicehq/sluice/internal/durable"
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -212,14 +213,14 @@ func (p *Places) Exposed(dir string, fixed bool) []topologies.Fault {
 // leads to nothing, as to a disk that is not mounted.
 func stores(places []Entry) (found []Entry, missing error) {
 	for _, p := range places {
-		to := Follow(p.Dir)
+		to := storedir.Follow(p.Dir)
 		pointer := to != p.Dir
 		if link, err := os.Readlink(p.Dir); err == nil && (p.Why == "" || !isDir(p.Dir)) {
 			to, pointer = link, true
 			if !filepath.IsAbs(link) {
 				to = filepath.Join(filepath.Dir(p.Dir), link)
 			}
-			to = Follow(to)
+			to = storedir.Follow(to)
 		}
 		// A pointer beside checkpointDir stays behind when an operator clears the channel.
 		leftover := p.Why != "" && strings.HasSuffix(p.Dir, besideSuffix) && !isLink(p.Dir)

@@ -13,10 +13,9 @@ import (
 	"strings"
 	"syscall"
 	"time"
-)
 
-// MachineDir outlasts a reboot, and every user can write to it.
-const MachineDir = "/var/tmp"
+	"github.com/sluicehq/sluice/internal/storedir"
+)
 
 const (
 	userDirPrefix = "sluice-"
@@ -125,7 +124,7 @@ func prune(dir string) {
 		return
 	}
 	for _, p := range pointers {
-		if isMissing(Follow(p.Dir)) {
+		if isMissing(storedir.Follow(p.Dir)) {
 			_ = os.Remove(p.Dir) // another start may have done so
 		}
 	}
@@ -158,7 +157,7 @@ func (r Registry) Foreign() (stores []Foreign) {
 		}
 		for _, p := range r.pointersIn(dir.Dir) {
 			info, err := os.Lstat(p.Dir)
-			if to := Follow(p.Dir); err == nil && info.Mode() == publicMode && to != p.Dir && !isMissing(to) {
+			if to := storedir.Follow(p.Dir); err == nil && info.Mode() == publicMode && to != p.Dir && !isMissing(to) {
 				stores = append(stores, Foreign{Dir: to, User: user})
 			}
 		}

@@ -1,4 +1,4 @@
-package tlsprops
+package clientprops
 
 import (
 	"slices"
@@ -20,19 +20,19 @@ var fromSystem = []struct {
 	{"flume.ssl.exclude.protocols", []string{"exclude-protocols", "excludeProtocols"}},
 }
 
-// AddSystem gives the sources and sinks of t what the system properties (-Dkey=value)
+// addSystemTLS gives the sources and sinks of t what the system properties (-Dkey=value)
 // say about TLS and they do not say themselves. So these come before the environment.
-func AddSystem(t *topologies.Topology, properties map[string]string) {
+func addSystemTLS(t *topologies.Topology, properties map[string]string) {
 	for i := range t.Agents {
 		for _, components := range [][]topologies.Component{t.Agents[i].Sources, t.Agents[i].Sinks} {
 			for c := range components {
-				addSystem(&components[c], properties)
+				addComponentTLS(&components[c], properties)
 			}
 		}
 	}
 }
 
-func addSystem(c *topologies.Component, properties map[string]string) {
+func addComponentTLS(c *topologies.Component, properties map[string]string) {
 	values := c.Settings.Values()
 	before := len(values)
 	for _, p := range fromSystem {
