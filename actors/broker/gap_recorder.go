@@ -67,10 +67,6 @@ func (s *gapSkipper) record(ctx context.Context, changes []controller.ObjectChan
 	ctx, cancel := context.WithTimeout(ctx, peerMax)
 	defer cancel()
 	control := s.catalog.Controller()
-	if err := control.Enable(ctx, controller.FeatureRecovery); err != nil {
-		s.env.Log.Debug("cannot record offset gaps", "err", err)
-		return
-	}
 	_ = task.Each(changes, recordsAtOnce, func(_ int, change controller.ObjectChange) error {
 		if err := control.AlterObjects(ctx, change); err != nil {
 			s.env.Log.Debug("cannot record offset gaps", "topic", change.Name, "err", err)

@@ -31,12 +31,7 @@ func (s *gapSkipper) putMissingFloors(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, peerMax)
 	defer cancel()
-	control := s.catalog.Controller()
-	err := control.CanEnable(ctx, controller.FeatureRecovery) // otherwise the controller may not know the request
-	if err == nil {
-		_, err = control.PutItems(ctx, items)
-	}
-	if err != nil {
+	if _, err := s.catalog.Controller().PutItems(ctx, items); err != nil {
 		s.env.Log.Debug("cannot set growth floors", "err", err)
 		return
 	}

@@ -9,15 +9,12 @@ import (
 // offsetCoverage decides which offsets the single-replica partitions of a node may give out: only those
 // that no earlier data directory has used, and that a later one will skip.
 type offsetCoverage struct {
-	lone     bool // the cluster has no other node, so its metadata goes with the directory
-	informed bool // see registrar.informed
-	// recordable says that any controller can store reached. Otherwise an earlier release may
-	// still run, and its upgrade must not stop the producers.
-	recordable bool
-	reached    record.Offset // as recorded
+	lone     bool          // the cluster has no other node, so its metadata goes with the directory
+	informed bool          // see registrar.informed
+	reached  record.Offset // as recorded
 }
 
-// offsetRefusal is retriable. Callers and earlier releases take it for a lack of replicas.
+// offsetRefusal is retriable. Callers take it for a lack of replicas.
 type offsetRefusal string
 
 const (
@@ -33,23 +30,19 @@ func (c offsetCoverage) limit(end record.Offset) (record.Offset, error) {
 	switch {
 	case !c.lone && !c.informed:
 		return 0, errUninformed
-	case c.lone, !c.recordable, c.reached+recordStep > recordedMax:
-		return end + recordStep, nil // the first two can change
+	case c.lone, c.reached+recordStep > recordedMax:
+		return end + recordStep, nil // the first can change
 	case end > c.reached+lineage.WideGapMin:
 		return 0, errUnrecorded
 	}
 	return c.reached + lineage.WideGapMin, nil
 }
 
-// warnings takes the highest offsets that a partition was denied, and that could not be recorded; 0: none.
-func (c offsetCoverage) warnings(refused, unrecorded record.Offset) []string {
-	const see = "; see docs/operate/node-failures.md#partitions-with-one-replica"
-	_, err := c.limit(refused)
-	switch {
-	case refused > 0 && err != nil:
-		return []string{"single-replica partitions refuse records, because " + err.Error() + ". Bring back a majority of the controllers" + see}
-	case !c.recordable && unrecorded > lineage.WideGapMin:
-		return []string{"single-replica partitions would reuse offsets on another data directory. Start, upgrade or remove the other nodes" + see}
+// warnings takes the highest offset that a partition was denied; 0: none.
+func (c offsetCoverage) warnings(refused record.Offset) []string {
+	if _, err := c.limit(refused); refused > 0 && err != nil {
+		return []string{"single-replica partitions refuse records, because " + err.Error() +
+			". Bring back a majority of the controllers; see docs/operate/node-failures.md#partitions-with-one-replica"}
 	}
 	return nil
 }

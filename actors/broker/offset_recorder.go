@@ -43,33 +43,25 @@ type offsetRecorder struct {
 	mu sync.Mutex // guards the rest
 	// wanted is the highest offset that a partition is about to reach, and refused the highest that it was denied.
 	wanted, refused record.Offset
-	// unrecorded is the highest that the last pass has failed to record.
-	unrecorded record.Offset
 }
 
 // run is an incarnation of broker/offset-recorder.
 func (r *offsetRecorder) run(in *supervise.Run) {
 	r.loop.every(in.Ctx, recordEvery, func() {
-		high, err := r.pass(in.Ctx)
-		if err != nil {
+		if err := r.pass(in.Ctx); err != nil {
 			r.env.Log.Debug("cannot record the highest offset of the single-replica partitions; retrying", "err", err)
-		} else {
-			high = 0
 		}
-		r.mu.Lock()
-		r.unrecorded = high
-		r.mu.Unlock()
 		r.passed.Wake()
 	})
 }
 
-// pass returns the offset that it has tried to record.
-func (r *offsetRecorder) pass(ctx context.Context) (high record.Offset, err error) {
+func (r *offsetRecorder) pass(ctx context.Context) error {
 	image := r.catalog.image()
 	coverage := r.coverage(image)
 	if coverage.lone || !coverage.informed {
-		return 0, nil
+		return nil
 	}
+	var high record.Offset
 	r.catalog.Partitions(func(ref partition.Ref) {
 		if hw := ref.HighWatermark(); hw > high && r.catalog.alone(ref.ID()) {
 			high = hw
@@ -80,18 +72,12 @@ func (r *offsetRecorder) pass(ctx context.Context) (high record.Offset, err erro
 	high = min(max(high, r.wanted), recordedMax)
 	r.mu.Unlock()
 	if high < reached+recordStep {
-		return 0, nil
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, peerMax)
 	defer cancel()
-	control := r.catalog.Controller()
-	if !image.AnyEnabled() { // any feature shows that all nodes read objects
-		if err := control.Enable(ctx, controller.FeatureRecovery); err != nil {
-			return high, err
-		}
-	}
 	change.Value, _ = json.Marshal(nodeOffsets{high}) // it has only a number
-	return high, control.AlterObjects(ctx, change)
+	return r.catalog.Controller().AlterObjects(ctx, change)
 }
 
 // recorded also returns a change that fails if image is outdated, so that the record never falls.
@@ -108,10 +94,7 @@ func (r *offsetRecorder) recorded(image *controller.Image) (record.Offset, contr
 
 func (r *offsetRecorder) coverage(image *controller.Image) offsetCoverage {
 	reached, _ := r.recorded(image)
-	return offsetCoverage{
-		lone: len(image.Brokers) == 1, informed: r.registrar.informed(image),
-		recordable: image.AnyEnabled() || image.ServesStreamsGroups(), reached: reached,
-	}
+	return offsetCoverage{lone: len(image.Brokers) == 1, informed: r.registrar.informed(image), reached: reached}
 }
 
 // want has an offset recorded at once.
@@ -146,12 +129,12 @@ func (r *offsetRecorder) Reserve(ctx context.Context, end record.Offset) (limit 
 // warnings has at most one.
 func (r *offsetRecorder) warnings() []string {
 	r.mu.Lock()
-	refused, unrecorded := r.refused, r.unrecorded
+	refused := r.refused
 	r.mu.Unlock()
-	if refused == 0 && unrecorded == 0 {
+	if refused == 0 {
 		return nil
 	}
-	return r.coverage(r.catalog.image()).warnings(refused, unrecorded)
+	return r.coverage(r.catalog.image()).warnings(refused)
 }
 
 // partitionOffsets is the recorder as one partition uses it.

@@ -114,9 +114,6 @@ func (pl *placement) reconcile(in *supervise.Run) {
 			err = pl.become(ctx, image, first && current)
 			first = first && !current
 		}
-		if image.AnyEnabled() { // last, so that a full disk does not hold up deletions
-			err = cmp.Or(err, pl.env.Store.UpgradeFormat())
-		}
 		if ctx.Err() != nil {
 			return
 		}

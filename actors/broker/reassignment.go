@@ -88,9 +88,6 @@ func (r *reassignment) reassign(in *supervise.Run) {
 		if r.env.Exchange != nil {
 			s.look(in.Ctx)
 			r.endOverdueDrain(in.Ctx)
-			if r.leaders.ControllerNode() == r.env.Node() {
-				r.catalog.Controller().EnableThirdVoters(in.Ctx)
-			}
 		}
 	})
 }

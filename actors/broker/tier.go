@@ -2,7 +2,6 @@ package broker
 
 import (
 	"encoding/base64"
-	"slices"
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
@@ -13,16 +12,10 @@ import (
 // that, and a rehearsal uploads nothing.
 func inStore(image *controller.Image, id controller.TopicID) bool {
 	t, ok := image.TopicByID(id)
-	if !ok || !keepsOffline(t, image.Enabled(controller.FeatureRefill)) {
+	if !ok {
 		return false
 	}
 	return (t.Tiered() || image.BackedUp() && !t.Internal) && !isMirror(image, id) && image.Fence().Kind != lineage.Rehearsal
-}
-
-// keepsOffline reports that no replica of an earlier release can lead during a refill. It would take
-// writes at offsets that the store has.
-func keepsOffline(t *controller.Topic, allUpgraded bool) bool {
-	return allUpgraded || !slices.ContainsFunc(t.Partitions, func(p controller.Partition) bool { return len(p.Replicas) > 1 || p.Target != nil })
 }
 
 // restoredHead is what a partition of a topic that was restored from the tier starts with; zero for any other.

@@ -278,7 +278,7 @@ func (a *Actor) answer(q asked, c Changed) {
 		a.system.Root.Send(q.sender, a.joined(c))
 		return
 	}
-	c.Features = understood
+	c.Features = allFeatures
 	a.system.Root.Send(q.sender, c)
 }
 

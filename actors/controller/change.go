@@ -50,7 +50,7 @@ type topicMade struct {
 	Name     string    `json:"name"`
 	ID       TopicID   `json:"id"`
 	Replicas [][]int32 `json:"replicas"`
-	// ThirdVoters are the partitions whose last replica is one. Here and below it needs featureThirdVoters.
+	// ThirdVoters are the partitions whose last replica is one. Here and below it needs Image.GivesThirdVoters.
 	ThirdVoters []int32 `json:"thirdVoters,omitempty"`
 	// Epochs, Founders, Moved and Created stand in snapshots, where they are not what
 	// they would be of a new topic.

@@ -296,3 +296,21 @@ func (i *Image) Quota(name, user, client string) (value float64, by Sharers, ok 
 	}
 	return 0, by, false
 }
+
+// guarded reports whether these are the configs of a schema registry's topic.
+func guarded(settings map[string]string) bool {
+	return strings.EqualFold(settings[configs.RegistryGuard], "true")
+}
+
+func errGuarded(topic string) error {
+	return refuse(kerr.PolicyViolation, "topic %s holds the schema registry, without which records cannot be read; to do this anyway, first set its config %s=false", topic, configs.RegistryGuard)
+}
+
+// checkGuard refuses configs under which retention would delete schemas.
+func checkGuard(topic string, old, next map[string]string) error {
+	lifted := strings.EqualFold(next[configs.RegistryGuard], "false")
+	if guarded(old) && !lifted && (!guarded(next) || next["cleanup.policy"] != "compact") {
+		return errGuarded(topic)
+	}
+	return nil
+}

@@ -13,10 +13,7 @@ import (
 )
 
 // Only a node knows its directories and its static configs, so it reports that all are cordoned.
-const (
-	featureCordon Feature    = "cordon"
-	cordonKind    ObjectKind = "cordoned-node" // by node id
-)
+const cordonKind ObjectKind = "cordoned-node" // by node id
 
 // Cordoned reports whether all directories of node are. It keeps its replicas, and gets no others.
 func (i *Image) Cordoned(node int32) bool {
@@ -39,9 +36,6 @@ func (r Ref) ReportCordon(ctx context.Context, cordoned bool) error {
 	needed := cordoned && !image.cordonedByWildcard(r.node)
 	if needed == image.cordonReported(r.node) {
 		return nil
-	}
-	if err := r.Enable(ctx, featureCordon); err != nil {
-		return err
 	}
 	report := ObjectChange{Kind: cordonKind, Name: strconv.Itoa(int(r.node))}
 	if needed {

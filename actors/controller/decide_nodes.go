@@ -17,6 +17,10 @@ func (m *machine) registerBroker(q RegisterBroker, in Input) []Result {
 		}
 		m.stage(change{Cluster: &clusterMade{in.NewID().String(), founders}})
 		m.stage(change{Features: SupportedFeatures()})
+		m.raiseVersion(q.Release)
+	}
+	if err := m.now().CheckRelease(q.Broker.Node, q.Release); err != nil {
+		return []Result{{Err: err}}
 	}
 	if m.settings.Branch != nil {
 		if branch := m.settings.Branch(m.now().Lineage()); branch != nil {

@@ -19,8 +19,7 @@ type Deployment struct {
 	// Back is the version that this one goes back to, 0 for none.
 	Back   int     `json:"back,omitempty"`
 	Agents []Agent `json:"agents,omitempty"`
-	// Author is the principal who asked for it, and Rollout how it reaches edge hosts. Older
-	// nodes cannot read them, so they need FeatureFleet.
+	// Author is the principal who asked for it, and Rollout how it reaches edge hosts.
 	Author  string `json:"author,omitempty"`
 	Rollout string `json:"rollout,omitempty"`
 }

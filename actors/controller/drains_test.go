@@ -27,9 +27,9 @@ func operate(t *testing.T, m *machine, steps string) *machine {
 			m.decide(Drain{Node: node}, in)
 		case "restart":
 			b.Incarnation++
-			m.decide(RegisterBroker{b}, in)
+			m.decide(RegisterBroker{Broker: b}, in)
 		case "register":
-			m.decide(RegisterBroker{b}, in)
+			m.decide(RegisterBroker{Broker: b}, in)
 		case "lose":
 			b.State = Fenced
 			m.stage(change{Broker: &b})

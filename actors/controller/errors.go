@@ -90,7 +90,7 @@ type farChanged struct {
 	Epoch   record.Offset `json:"epoch,omitempty"`
 	Leader  int32         `json:"leader,omitempty"`
 
-	Features []Feature `json:"features,omitempty"`
+	Features []string `json:"features,omitempty"`
 }
 
 // MarshalJSON writes the answer for another node.

@@ -13,8 +13,8 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// PutItems writes or deletes items of another cluster's Items, in their order, and enables the
-// features that they need. It returns the refusal of each, or nil. After an error it can be repeated.
+// PutItems writes or deletes items of another cluster's Items, in their order, and sets the
+// marks that they need. It returns the refusal of each, or nil. After an error it can be repeated.
 //
 // A topology's history only grows: deleting the item undeploys it.
 func (r Ref) PutItems(ctx context.Context, items []inventory.Item) (refusals []error, err error) {
@@ -22,8 +22,8 @@ func (r Ref) PutItems(ctx context.Context, items []inventory.Item) (refusals []e
 		n := 0
 		for size := 0; n < min(len(items), partChanges) && size < maxObjectsRequest; n++ {
 			size += len(items[n].Value)
-			if kind, _ := inventory.KindOf(items[n].Kind); kind.Feature != "" {
-				if err := r.Enable(ctx, Feature(kind.Feature)); err != nil {
+			if kind, _ := inventory.KindOf(items[n].Kind); kind.Mark != "" {
+				if err := r.Use(ctx, Mark(kind.Mark)); err != nil {
 					return refusals, err
 				}
 			}
@@ -122,7 +122,7 @@ func (m *machine) putScaling(topic string, history []Generation) error {
 	return nil
 }
 
-// scalingSet replaces the generations of an ordered topic. It needs FeatureRecovery.
+// scalingSet replaces the generations of an ordered topic.
 type scalingSet struct {
 	ID          TopicID      `json:"id"`
 	Generations []Generation `json:"generations,omitempty"`

@@ -36,7 +36,6 @@ func machineWith(changes ...change) *machine {
 	m := newMachine(Settings{}, emptyImage())
 	m.stage(change{Cluster: &clusterMade{ID: "c"}})
 	m.stage(change{Topic: &topicMade{Name: "orders", ID: TopicID{1}, Replicas: [][]int32{{1}, {1}}}})
-	m.putObject(Object{Kind: featureKind, Name: string(FeatureRecovery), Value: json.RawMessage("true")})
 	for _, c := range changes {
 		m.stage(c)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/internal/ask"
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/release"
 )
 
 // AskToJoin has a new node registered by whoever leads the metadata, asking one
@@ -51,7 +52,7 @@ func AskToJoin(ctx context.Context, system *actor.ActorSystem, path string, peer
 func joinAt(ctx context.Context, system *actor.ActorSystem, path string, node int32, b Broker) (Joined, error) {
 	ctx, cancel := context.WithTimeout(ctx, farMax)
 	defer cancel()
-	j, err := ask.For[Joined](ctx, system, actor.NewPID(strconv.Itoa(int(node)), path), Join{b})
+	j, err := ask.For[Joined](ctx, system, actor.NewPID(strconv.Itoa(int(node)), path), Join{b, release.Current})
 	if err != nil {
 		return Joined{}, err
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/sluicehq/sluice/internal/release"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -60,7 +61,7 @@ func (a *Actor) heartbeat() {
 	}
 	b.count++
 	b.sent, b.asked[b.count] = now, now
-	m := BrokerAlive{Node: a.env.Node, Incarnation: a.env.Incarnation, Store: a.env.Store, Count: b.count, Measures: a.env.DiskUsage != nil}
+	m := BrokerAlive{Node: a.env.Node, Incarnation: a.env.Incarnation, Store: a.env.Store, Count: b.count, Measures: a.env.DiskUsage != nil, Release: release.Current}
 	if a.env.Sequence != nil {
 		m.Sequence = a.env.Sequence()
 	}
@@ -122,7 +123,7 @@ func (a *Actor) register() {
 	b := a.shared.registered
 	a.shared.mu.Unlock()
 	if leader, _ := a.env.Metadata.Leader(); b != nil && leader != 0 {
-		a.system.Root.Send(a.at(leader), RegisterBroker{*b})
+		a.system.Root.Send(a.at(leader), RegisterBroker{*b, release.Current})
 	}
 }
 
@@ -139,7 +140,7 @@ func (a *Actor) alive(m BrokerAlive, sender *actor.PID) {
 		now := time.Now()
 		s := a.term.watch.node(m.Node)
 		a.term.watch.heard(m.Node, m.Sequence, now)
-		s.cannotMeasure = !m.Measures
+		s.cannotMeasure, s.release = !m.Measures, m.Release
 		if s.incarnation != m.Incarnation || now.Sub(s.granted) > leaseFor {
 			// What it ran may be elsewhere, or be on its way there right now: then it
 			// has no answer, and asks again.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/period"
+	"github.com/sluicehq/sluice/internal/release"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -61,6 +62,8 @@ type seen struct {
 	calm  time.Time
 	// cannotMeasure: see BrokerAlive.Measures.
 	cannotMeasure bool
+	// release is what the node has said last; 0 if nothing in this term.
+	release release.Number
 }
 
 func newLiveness(now time.Time) *liveness { return &liveness{now, map[int32]*seen{}} }

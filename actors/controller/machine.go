@@ -152,7 +152,7 @@ func (m *machine) decide(request any, in Input) []Result {
 func (m *machine) decideNodes(request any, in Input) []Result {
 	switch q := request.(type) {
 	case Join:
-		return m.registerBroker(RegisterBroker{q.Broker}, in)
+		return m.registerBroker(RegisterBroker(q), in)
 	case Drain:
 		return m.drain(q, in)
 	case ReplicasSettled:
@@ -193,6 +193,11 @@ func (m *machine) allocateProducers(q AllocateProducers) []Result {
 	m.advanceProducers(first + producerBlock)
 	return []Result{{First: first, Count: producerBlock}}
 }
+
+const streamsVersion = "streams.version"
+
+// ServesStreamsGroups reports whether the feature streams.version is on.
+func (i *Image) ServesStreamsGroups() bool { return i.features[streamsVersion] > 0 }
 
 // featureLevels are the features and the highest level of each that is served.
 var featureLevels = map[string]int16{"group.version": 1, "share.version": 1, streamsVersion: 1, "transaction.version": 2}

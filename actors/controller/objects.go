@@ -63,7 +63,7 @@ func findObject(list []Object, name string) (at int, found bool) {
 	return slices.BinarySearchFunc(list, name, func(o Object, name string) int { return strings.Compare(o.Name, name) })
 }
 
-// AlterObjects applies all changes or none. Older nodes cannot read objects, so call Enable first.
+// AlterObjects applies all changes or none.
 func (r Ref) AlterObjects(ctx context.Context, changes ...ObjectChange) error {
 	return r.one(ctx, AlterObjects{Changes: changes, Version: 1 + rand.Int64N(math.MaxInt64)})
 }
@@ -79,8 +79,6 @@ func (m *machine) alterObjects(q AlterObjects) error {
 		switch {
 		case exists && old.Version == q.Version:
 			return nil // a retry of a request whose answer was lost
-		case c.Kind != featureKind && len(m.now().Objects(featureKind)) == 0:
-			return refuse(kerr.InvalidRequest, "%s %q: its feature is not enabled", c.Kind, c.Name)
 		case len(c.Name) > maxObjectNameLen || !utf8.ValidString(c.Name):
 			return refuse(kerr.InvalidRequest, "the name of a %s must be UTF-8 of at most %d bytes", c.Kind, maxObjectNameLen)
 		case size > maxObjectsRequest || len(c.Value) > 0 && !json.Valid(c.Value):
@@ -119,4 +117,30 @@ func (e *edit) object(o Object) {
 		list = slices.Insert(list, at, o)
 	}
 	e.image.objects[o.Kind] = list
+}
+
+// Mark names a subsystem that runs only in a cluster that has used it. A mark is never removed.
+type Mark string
+
+// The subsystems with a mark.
+const (
+	Fleet   Mark = "fleet"
+	Links   Mark = "links"
+	Tiering Mark = "tiering"
+)
+
+const markKind ObjectKind = "feature"
+
+// Uses reports whether Use has succeeded for m, on any node.
+func (i *Image) Uses(m Mark) bool {
+	_, ok := i.Object(markKind, string(m))
+	return ok
+}
+
+// Use records that the cluster uses m, which starts its services on all nodes.
+func (r Ref) Use(ctx context.Context, m Mark) error {
+	if r.Image().Uses(m) {
+		return nil
+	}
+	return r.AlterObjects(ctx, ObjectChange{Kind: markKind, Name: string(m), Value: json.RawMessage("true")})
 }

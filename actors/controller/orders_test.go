@@ -13,8 +13,8 @@ func restarted(m *machine) *machine {
 func TestDrainsAndRemovalsLastUntilTheyAreEnded(t *testing.T) {
 	in := Input{NewID: newID}
 	for event, happen := range map[string]func(*machine){
-		"restart":  func(m *machine) { m.decide(RegisterBroker{Broker{Node: 2, Store: "old", Incarnation: 2}}, in) },
-		"new disk": func(m *machine) { m.decide(RegisterBroker{Broker{Node: 2, Store: "new", Incarnation: 2}}, in) },
+		"restart":  func(m *machine) { m.decide(RegisterBroker{Broker: Broker{Node: 2, Store: "old", Incarnation: 2}}, in) },
+		"new disk": func(m *machine) { m.decide(RegisterBroker{Broker: Broker{Node: 2, Store: "new", Incarnation: 2}}, in) },
 		"outage": func(m *machine) {
 			b, _ := m.now().Broker(2)
 			b.State = Fenced
@@ -33,7 +33,7 @@ func TestDrainsAndRemovalsLastUntilTheyAreEnded(t *testing.T) {
 			{[]Drain{{Node: 2, Remove: true}}, Draining},
 		} {
 			m := newMachine(Settings{}, imageOf("", ""))
-			m.decide(RegisterBroker{Broker{Node: 2, Store: "old", Incarnation: 1}}, in)
+			m.decide(RegisterBroker{Broker: Broker{Node: 2, Store: "old", Incarnation: 1}}, in)
 			for _, order := range c.orders {
 				m.decide(order, in)
 			}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/internal/cluster/inventory"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/release"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -48,8 +49,8 @@ type Changed struct {
 	// Leader is the node to ask in place of this one, -1 where that is not known;
 	// it stands beside ErrNotController.
 	Leader int32
-	// Features are those that the answering node understands.
-	Features []Feature
+	// Features are those that the answering node understands; see upgrade.go.
+	Features []string
 }
 
 // Result is what became of one part of a request.
@@ -262,12 +263,18 @@ type AllocateProducers struct {
 // clients reach it. The first one makes the cluster. Without a host the place
 // that is known stays, without a store the directory.
 // From broker. Answered by Changed.
-type RegisterBroker struct{ Broker Broker }
+type RegisterBroker struct {
+	Broker  Broker
+	Release release.Number `json:",omitempty"`
+}
 
 // Join asks any node for what a new one must know before it can follow the
 // metadata, and registers it.
 // From broker. Answered by Joined.
-type Join struct{ Broker Broker }
+type Join struct {
+	Broker  Broker
+	Release release.Number `json:",omitempty"`
+}
 
 // Joined says how a new node begins. With an error that is ErrNotController,
 // Leader is the node to ask; -1 where that is not known.
@@ -289,8 +296,9 @@ type BrokerAlive struct {
 	Store       string
 	Sequence    uint64 // that its store has reached
 	Count       uint64 // is in the answer
-	// Measures says that the node answers MeasureDisk. Those of older versions do not.
-	Measures bool `json:",omitempty"`
+	// Measures says that the node answers MeasureDisk.
+	Measures bool           `json:",omitempty"`
+	Release  release.Number `json:",omitempty"`
 }
 
 // BrokerLeased answers BrokerAlive.

@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/internal/ask"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/kafka/brokerid"
+	"github.com/sluicehq/sluice/internal/release"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -210,20 +211,14 @@ func (r Ref) CatchUp(ctx context.Context) error {
 // CreateTopics makes topics, each on its own: the results are in the order of
 // the request, and err says that nothing was made.
 func (r Ref) CreateTopics(ctx context.Context, topics []NewTopic, validateOnly bool) ([]Result, error) {
-	if err := enableSchemas(ctx, r, validateOnly, topics); err != nil {
-		return nil, err
-	}
 	topics = slices.Clone(topics)
 	for n := range topics {
 		if topics[n].ID.IsZero() {
 			topics[n].ID = newID()
 		}
 	}
-	if err := enableTiering(ctx, r, validateOnly, topics, CreateTopics{Topics: topics, ValidateOnly: true}); err != nil {
+	if err := useTiering(ctx, r, validateOnly, topics, CreateTopics{Topics: topics, ValidateOnly: true}); err != nil {
 		return nil, err
-	}
-	if !validateOnly {
-		r.EnableThirdVoters(ctx) // a cluster that has just formed
 	}
 	return r.ask(ctx, CreateTopics{Topics: topics, ValidateOnly: validateOnly})
 }
@@ -252,10 +247,7 @@ func (r Ref) MoveReplicas(ctx context.Context, partitions []Placement) ([]Result
 
 // AlterConfigs changes configs of topics, brokers and groups.
 func (r Ref) AlterConfigs(ctx context.Context, resources []Alteration, validateOnly bool) ([]Result, error) {
-	if err := enableTiering(ctx, r, validateOnly, resources, AlterConfigs{resources, true}); err != nil {
-		return nil, err
-	}
-	if err := enableSchemas(ctx, r, validateOnly, resources); err != nil {
+	if err := useTiering(ctx, r, validateOnly, resources, AlterConfigs{resources, true}); err != nil {
 		return nil, err
 	}
 	return r.ask(ctx, AlterConfigs{resources, validateOnly})
@@ -292,28 +284,29 @@ func (r Ref) AllocateProducerIDs(ctx context.Context) (first int64, n int, err e
 	return c.Results[0].First, c.Results[0].Count, nil
 }
 
-// SkipProducerIDs keeps the ids below next out of all later blocks. A controller from before
-// FeatureLinks and FeatureTiering ignores next.
+// SkipProducerIDs keeps the ids below next out of all later blocks.
 func (r Ref) SkipProducerIDs(ctx context.Context, next int64) error {
 	return r.one(ctx, AllocateProducers{From: next})
 }
 
 // RegisterBroker tells that a node is there. stale: its store is an old copy of
-// what it once was.
+// what it once was. That is said only once, and may come with an error.
 func (r Ref) RegisterBroker(ctx context.Context, b Broker) (stale bool, err error) {
 	b.Store, b.Incarnation = cmp.Or(b.Store, r.shared.store), cmp.Or(b.Incarnation, r.shared.incarnation)
 	b.Sequence = cmp.Or(b.Sequence, r.shared.sequence)
 	r.shared.mu.Lock()
 	r.shared.registered = &b
 	r.shared.mu.Unlock()
-	results, err := r.ask(ctx, RegisterBroker{b})
+	results, err := r.ask(ctx, RegisterBroker{b, release.Current})
 	switch {
 	case err != nil:
 		return false, err
 	case len(results) == 0:
 		return false, nil
+	case results[0].Err != nil:
+		return results[0].Stale, results[0].Err
 	}
-	return results[0].Stale, results[0].Err
+	return results[0].Stale, r.recordFeatures(ctx)
 }
 
 // Drain has a node hand over what it leads. See Drain, the message.

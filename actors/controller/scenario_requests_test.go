@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/internal/release"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -73,8 +74,8 @@ func requestOf(t *testing.T, verb string, list []string) any {
 			}
 		}
 		return q
-	case "enable":
-		return AlterObjects{Changes: []ObjectChange{{Kind: featureKind, Name: list[0], Value: []byte("true")}}, Version: 1}
+	case "version":
+		return AlterObjects{Changes: []ObjectChange{{Kind: versionKind, Name: versionName, Value: []byte(list[0])}}, Version: 1}
 	case "ids":
 		return AllocateProducers{}
 	default:
@@ -88,7 +89,7 @@ func nodesRequestOf(t *testing.T, verb string, list []string) any {
 	w := parse(list)
 	switch verb {
 	case "broker":
-		return RegisterBroker{Broker{
+		return RegisterBroker{Release: release.Number(w.number("release", 0)), Broker: Broker{
 			Node: int32(w.number("node", 1)), Host: w.values["host"], Port: int32(w.number("port", 9092)), Rack: w.values["rack"],
 			Store: w.values["store"], Incarnation: uint64(w.number("incarnation", 0)), Sequence: uint64(w.number("sequence", 0)),
 		}}

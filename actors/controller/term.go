@@ -135,14 +135,18 @@ func (a *Actor) next() {
 // else says that it is there. One with another directory than is known says
 // nothing of the node that has that one, whose lease may be running.
 func (a *Actor) hear(request any) {
-	var b Broker
+	var r RegisterBroker
 	switch q := request.(type) {
 	case RegisterBroker:
-		b = q.Broker
+		r = q
 	case Join:
-		b = q.Broker
+		r = RegisterBroker(q)
 	default:
 		return
+	}
+	b := r.Broker
+	if s := a.term.watch.node(b.Node); r.Release < s.release {
+		s.release = r.Release // only a heartbeat raises it: this request may be that of an ended process
 	}
 	was, known := a.term.machine.now().Broker(b.Node)
 	if !known || b.Store == "" || was.Store == "" || b.Store == was.Store {
@@ -352,6 +356,7 @@ func (a *Actor) step() {
 	}
 	m, now := a.term.machine, time.Now()
 	a.term.watch.step(m, a.env.Node, a.peers, now)
+	m.raiseVersion(a.term.watch.lowestRelease(m.now(), a.env.Node))
 	voters, _ := a.env.Metadata.Members()
 	a.term.schedule.step(m, now, a.input(), voters)
 	if err := a.term.schedule.warning(now); err != nil {

@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"context"
 	"slices"
 	"time"
 )
@@ -9,9 +8,6 @@ import (
 // The majority of two replicas is both, so such a partition would stop with either node. Where
 // there is a third node, it gets a third voter: a replica like any other, but left out of the
 // replication factor and of Kafka's replica lists, so that tools find what they have asked for.
-
-// featureThirdVoters says that every node reads which partitions have a third voter.
-const featureThirdVoters Feature = "third-voters"
 
 // The replicas of a partition with a third voter.
 const (
@@ -64,8 +60,8 @@ func (p *Partition) ThirdVoter() int32 {
 	return p.Replicas[listedOfThree]
 }
 
-// GivesThirdVoters reports whether every node has confirmed that it supports third voters.
-func (i *Image) GivesThirdVoters() bool { return i.Enabled(featureThirdVoters) }
+// GivesThirdVoters reports whether the cluster version allows third voters.
+func (i *Image) GivesThirdVoters() bool { return i.Version() >= thirdVotersSince }
 
 // Copies is how often a partition with this replication factor is stored.
 func (i *Image) Copies(factor int64) int64 {
@@ -73,16 +69,6 @@ func (i *Image) Copies(factor int64) int64 {
 		return votersOfThree
 	}
 	return factor
-}
-
-// EnableThirdVoters enables them as soon as there are three nodes to hold replicas, and all can
-// confirm it. At the first topic that needs one, a node may be down.
-func (r Ref) EnableThirdVoters(ctx context.Context) {
-	image := r.Image()
-	fenced := func(b Broker) bool { return b.State == Fenced }
-	if !image.GivesThirdVoters() && len(image.lastingStores()) >= votersOfThree && !slices.ContainsFunc(image.Brokers, fenced) {
-		_ = r.Enable(ctx, featureThirdVoters) // refused until all nodes are upgraded; health names the partitions that wait
-	}
 }
 
 // addThirdVoters gives new partitions of two replicas, from index from on, a third voter if there is

@@ -43,16 +43,16 @@ func (a Alteration) tiered() bool {
 	return slices.ContainsFunc(a.Ops, func(op ConfigOp) bool { return op.Name == remoteStorageEnable && op.Value != nil && isTrue(*op.Value) })
 }
 
-// enableTiering precedes a request that may be the first to need the feature. That cannot be undone,
+// useTiering precedes a request that may be the first to need the mark. That cannot be undone,
 // so it first asks trial, the request for validation only.
-func enableTiering[T interface{ tiered() bool }](ctx context.Context, r Ref, validateOnly bool, items []T, trial any) error {
-	if validateOnly || r.shared == nil || !r.shared.hasTier || r.Image().Enabled(FeatureTiering) || !slices.ContainsFunc(items, T.tiered) {
+func useTiering[T interface{ tiered() bool }](ctx context.Context, r Ref, validateOnly bool, items []T, trial any) error {
+	if validateOnly || r.shared == nil || !r.shared.hasTier || r.Image().Uses(Tiering) || !slices.ContainsFunc(items, T.tiered) {
 		return nil
 	}
 	results, err := r.ask(ctx, trial)
 	for i, result := range results {
 		if result.Err == nil && items[i].tiered() {
-			return r.Enable(ctx, FeatureTiering)
+			return r.Use(ctx, Tiering)
 		}
 	}
 	return err
@@ -110,8 +110,8 @@ func (m *machine) checkTiering(old, next map[string]string) error {
 			return refuse(kerr.InvalidConfig, "with remote.log.copy.disable new records stay local: set local.retention.%s to -2", unit)
 		}
 	}
-	if !m.trying && !m.now().Enabled(FeatureTiering) {
-		return refuse(kerr.InvalidConfig, "%s: upgrade every node, and start it with --tier", remoteStorageEnable)
+	if !m.trying && !m.now().Uses(Tiering) {
+		return refuse(kerr.InvalidConfig, "%s needs a tier: start every node with --tier", remoteStorageEnable)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ func TestAnEmptiedMarkerEndsItsTransactionAndCommitsNothing(t *testing.T) {
 	tp := topicPartition{"orders", 0}
 	offset := func(n int64) record.Batch {
 		b := record.Builder{Transactional: true, Producer: 5}
-		r := offsetRecord(nil, "g", tp, &commit{offset: n, expires: -1})
+		r := offsetRecord("g", tp, &commit{offset: n, expires: -1})
 		b.Add(r.Key, r.Value)
 		return b.Batch()
 	}
@@ -41,7 +41,7 @@ func TestAnEmptiedMarkerEndsItsTransactionAndCommitsNothing(t *testing.T) {
 }
 
 func offsetOfGroup(name string) (key, value []byte) {
-	r := offsetRecord(nil, name, topicPartition{"orders", 0}, &commit{offset: 7, expires: -1})
+	r := offsetRecord(name, topicPartition{"orders", 0}, &commit{offset: 7, expires: -1})
 	return r.Key, r.Value
 }
 

@@ -207,7 +207,7 @@ func (s *State) txnOffsetCommit(r *Request, b *kmsg.TxnOffsetCommitRequest) {
 				if b.Version < 2 {
 					c.epoch = -1
 				}
-				s.write(offsetRecord(s.world, g.id, tp, c))
+				s.write(offsetRecord(g.id, tp, c))
 			}
 			rt.Partitions = append(rt.Partitions, rp)
 		}

@@ -41,7 +41,7 @@ func (g *Group) retention(at int64) {
 
 // commit writes an offset down and takes it over.
 func (g *Group) commit(tp topicPartition, c *commit) {
-	g.s.write(offsetRecord(g.s.world, g.id, tp, c))
+	g.s.write(offsetRecord(g.id, tp, c))
 	g.s.commits++
 	c.order = g.s.commits
 	g.put(tp, c)

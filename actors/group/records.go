@@ -43,27 +43,18 @@ func offsetKey(group string, tp topicPartition) []byte {
 }
 
 // offsetRecord puts the topic's id after a value of version 3, where Kafka's tools ignore it.
-// Version 4 has a field for it, but Burrow before 1.9.5 skips such values. Earlier releases
-// need that field to notice a recreated topic, so it is used while one may be a coordinator.
-func offsetRecord(world World, group string, tp topicPartition, c *commit) Record {
+// Version 4 has a field for it, but Burrow before 1.9.5 skips such values.
+func offsetRecord(group string, tp topicPartition, c *commit) Record {
 	v := kmsg.NewOffsetCommitValue()
 	v.Version, v.Offset, v.LeaderEpoch, v.Metadata, v.CommitTimestamp = 3, c.offset, c.epoch, c.metadata, c.stamp
 	value := make([]byte, 0, offsetValueV3Bytes+len(c.metadata)+len(c.topicID))
 	switch {
 	case c.expires >= 0:
 		v.Version, v.ExpireTimestamp = 1, c.expires+c.stamp-c.at
-	case c.topicID == TopicID{}:
-	case writesOffsetsV3(world):
+	case c.topicID != TopicID{}:
 		return Record{offsetKey(group, tp), append(v.AppendTo(value), c.topicID[:]...)}
-	default:
-		v.Version, v.TopicID = 4, c.topicID
 	}
 	return Record{offsetKey(group, tp), v.AppendTo(value)}
-}
-
-func writesOffsetsV3(world World) bool {
-	image, ok := world.(interface{ WritesOffsetsV3() bool })
-	return ok && image.WritesOffsetsV3()
 }
 
 func readOffsetValue(v *kmsg.OffsetCommitValue, value []byte) error {

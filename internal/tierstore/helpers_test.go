@@ -59,7 +59,7 @@ func (f *fixture) restart(incarnations ...Incarnation) {
 		incarnations = f.tier.Settings().Incarnations
 	}
 	f.tier = New(Options{Store: f, Log: slog.New(slog.DiscardHandler), CacheBytes: 1 << 20})
-	f.tier.Configure(Settings{Incarnations: incarnations, AllUpgraded: true})
+	f.tier.Configure(Settings{Incarnations: incarnations})
 	f.leader.Term++
 }
 

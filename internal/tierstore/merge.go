@@ -43,7 +43,7 @@ func (g *Merger) Step(lock Exclusive, limits MergeLimits) (more bool, err error)
 	if err == nil {
 		err = g.recheck(s)
 	}
-	if err != nil || s.head.Empty() || !s.tier.Settings().AllUpgraded {
+	if err != nil || s.head.Empty() {
 		return false, err
 	}
 	if dropped, err := g.dropDeleted(s, lock); dropped || err != nil {

@@ -56,7 +56,7 @@ type Store struct {
 // Tier returns a Tier on s with an empty cache, which owns Incarnation.
 func (s *Store) Tier(cacheBytes int64) *tierstore.Tier {
 	t := tierstore.New(tierstore.Options{Store: s, Log: slog.New(slog.DiscardHandler), CacheBytes: cacheBytes})
-	t.Configure(tierstore.Settings{Incarnations: []tierstore.Incarnation{{ID: Incarnation, Owned: true}}, AllUpgraded: true})
+	t.Configure(tierstore.Settings{Incarnations: []tierstore.Incarnation{{ID: Incarnation, Owned: true}}})
 	return t
 }
 

@@ -56,8 +56,6 @@ type Incarnation struct {
 type Settings struct {
 	// Incarnations are those that the cluster reads, the newest first. It writes to that one.
 	Incarnations []Incarnation
-	// AllUpgraded says that every node finds a manifest in a footer, and the records of a merged object.
-	AllUpgraded bool
 	// Paused says that the cluster is fenced or being restored, so that partitions delete nothing.
 	Paused bool
 	// CopyRate and FetchRate limit uploads and downloads, in bytes a second; 0: no limit.

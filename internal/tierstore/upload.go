@@ -42,7 +42,7 @@ func (w *Writer) buildNext(m *Manifest, to record.Offset, limit int64, buf []byt
 // publishWith uploads next, and publishes m with it. That usually takes three requests: it puts the
 // object and the manifest, and deletes the previous manifest.
 func (w *Writer) publishWith(m Manifest, next draft) error {
-	if !w.tier.Settings().AllUpgraded || len(m.Objects)+1 >= pageObjects {
+	if len(m.Objects)+1 >= pageObjects {
 		m, added, err := w.attach(m, next)
 		if err != nil {
 			return err

@@ -82,12 +82,3 @@ func TestAFooterDoesNotStandInForALaterManifest(t *testing.T) {
 		t.Errorf("upload without either file: got %v, want that the manifest is lost", err)
 	}
 }
-
-func TestEarlierReleasesGetTwoManifestFiles(t *testing.T) {
-	f := newFixture(t, 6, 60)
-	f.tier.Configure(Settings{Incarnations: f.tier.Settings().Incarnations})
-	f.must(f.upload(6))
-	if len(f.names(manifestSuffix)) != 1 || len(f.names(copySuffix)) != 1 {
-		t.Errorf("the store has %q", f.names(""))
-	}
-}

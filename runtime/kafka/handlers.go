@@ -64,9 +64,8 @@ type topicHandler struct {
 // partitionHandler serves the APIs about partitions' offsets, leaders and replicas.
 type partitionHandler struct {
 	*clusterView
-	logDirs           *broker.LogDirs
-	elect             func(ctx context.Context, id partition.ID, to int32) error
-	enablingOffsetsV3 atomic.Bool
+	logDirs *broker.LogDirs
+	elect   func(ctx context.Context, id partition.ID, to int32) error
 }
 
 // configHandler describes and alters configs and client quotas.

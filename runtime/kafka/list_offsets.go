@@ -29,9 +29,6 @@ import (
 //   - Offsets come with their leader epoch from version 4 on.
 //   - Nothing that was acknowledged before the request is missing; see confirm.go.
 func (h *partitionHandler) listOffsets(r *request) {
-	if r.version == 0 {
-		h.enableOffsetsV3(r)
-	}
 	req, c, looks := r.body.(*kmsg.ListOffsetsRequest), &confirmation{}, false
 	for i := range req.Topics {
 		for j := range req.Topics[i].Partitions {

@@ -1,16 +1,11 @@
 package kafka
 
 import (
-	"context"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/runtime/internal/requeststats"
 )
 
 // offsetsBefore answers version 0, which asks for up to MaxNumOffsets offsets, newest first,
@@ -41,30 +36,4 @@ func offsetsBefore(ref partition.Ref, c *confirmation, want *kmsg.ListOffsetsReq
 	}
 	offsets := slices.Compact([]int64{int64(newest), int64(start)})
 	return offsets[:min(len(offsets), max(0, int(want.MaxNumOffsets)))], nil
-}
-
-const enableOffsetsV3Timeout = 10 * time.Second
-
-// enableOffsetsV3 makes an upgraded cluster write commits that an old reader of the offsets topic
-// can decode, if r is from one. It does not delay r. Burrow polls, so a failed attempt is repeated.
-func (h *partitionHandler) enableOffsetsV3(r *request) {
-	topics := r.body.(*kmsg.ListOffsetsRequest).Topics
-	readsCommits := slices.ContainsFunc(topics, func(t kmsg.ListOffsetsRequestTopic) bool { return t.Topic == groupTopic })
-	if image := h.image(); !readsCommits || image.WritesOffsetsV3() || image.Fence().Set() || h.enablingOffsetsV3.Swap(true) {
-		return
-	}
-	s, host := r.conn.server, r.client.host
-	task.Go(task.Logged(s.log, "offset format"), func() {
-		defer h.enablingOffsetsV3.Store(false)
-		ctx, cancel := context.WithTimeout(context.Background(), enableOffsetsV3Timeout)
-		defer cancel()
-		err := h.catalog.Controller().Enable(ctx, controller.FeatureOffsetsV3)
-		if err == nil {
-			return
-		}
-		refusal := requeststats.Refusal{Host: host, Detail: string(controller.FeatureOffsetsV3)}
-		if suppressed, ok := s.o.Requests.Refusals.Allow(refusal, time.Now()); ok {
-			s.log.Warn("an old reader of committed offsets, such as Burrow, cannot see any lag yet", "host", host, "why", err, "suppressed", suppressed)
-		}
-	})
 }

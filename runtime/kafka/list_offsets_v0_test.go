@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -67,15 +66,7 @@ func TestAnOldReaderOfCommitsGetsThemInVersion3(t *testing.T) {
 	if results, err := w.o.Broker.Controller().UpdateFeatures(t.Context(), asUpgraded, false); err != nil || results[0].Err != nil {
 		t.Fatal(results, err)
 	}
-	listOffsets(w, 0, "orders", 0, offsetLatest)
-	if got := committedVersion(); got != 4 {
-		t.Fatalf("an upgraded cluster writes version %d", got)
-	}
-
-	listOffsets(w, 0, groupTopic, 0, offsetLatest)
-	for began := time.Now(); committedVersion() != 3; {
-		if time.Since(began) > enableOffsetsV3Timeout {
-			t.Fatal("commits are still written in version 4")
-		}
+	if got := committedVersion(); got != 3 {
+		t.Fatalf("a cluster without streams groups writes version %d", got)
 	}
 }

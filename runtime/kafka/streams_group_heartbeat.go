@@ -33,7 +33,7 @@ type streamsHandler struct {
 // its topology, reports its tasks and is told which to run.
 //
 //   - Missing repartition and changelog topics are created with the client's ACLs and quota.
-//   - In an upgraded cluster, members wait until every node serves streams groups.
+//   - The first member switches streams.version on, unless an operator has switched it off.
 func (h *streamsHandler) heartbeat(r *request) {
 	if err := checkTopicNames(r.body.(*kmsg.StreamsGroupHeartbeatRequest).Topology); err != nil {
 		refuseStreamsHeartbeat(r, kerr.StreamsInvalidTopology, err)

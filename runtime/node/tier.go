@@ -93,7 +93,7 @@ func (ks *kafkaService) tierWarnings() (reasons []admin.Reason) {
 	var warnings []string
 	if status := ks.tiering.Status(); status != nil {
 		warnings = status.Warnings
-	} else if image := ks.cluster.metadata(); image != nil && image.Enabled(controller.FeatureTiering) && slices.ContainsFunc(image.Topics(), (*controller.Topic).Tiered) {
+	} else if image := ks.cluster.metadata(); image != nil && image.Uses(controller.Tiering) && slices.ContainsFunc(image.Topics(), (*controller.Topic).Tiered) {
 		warnings = []string{"the cluster has tiered topics, which this node can neither upload nor read in full: restart it with --tier"}
 	} else if image != nil && image.BackedUp() {
 		warnings = []string{"the cluster has a backup in a tier, which this node cannot keep up to date: restart it with --tier"}

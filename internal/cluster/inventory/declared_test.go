@@ -49,7 +49,7 @@ func TestEveryKindAndOwnTopicIsDeclared(t *testing.T) {
 		}
 	})
 	for _, k := range kinds {
-		if k.Feature != "" && k.Name != Scaling && !used[k.Name] {
+		if (k.Mark != "" || k.Name == OffsetGaps || k.Name == "delegation-token" || k.Name == "link-copy-back") && !used[k.Name] {
 			t.Errorf("no code keeps objects of kind %q", k.Name)
 		}
 	}

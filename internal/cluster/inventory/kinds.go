@@ -23,8 +23,8 @@ const (
 type Kind struct {
 	Name  string
 	Scope Scope
-	// Feature must be enabled before it is written; "" if none.
-	Feature string
+	// Mark is the controller.Mark of the subsystem that acts on the kind; "" if none.
+	Mark string
 }
 
 // Itemized reports whether copies carry the kind as items.
@@ -68,33 +68,33 @@ var kinds = []Kind{
 	{Name: Quota},
 	{Name: User},
 	{Name: ACL},
-	{Name: "delegation-token", Feature: "delegation-tokens"},
-	{Name: Scaling, Feature: "recovery"},
+	{Name: "delegation-token"},
+	{Name: Scaling},
 	{Name: RemovedEnds},
 	{Name: GrowthFloor},
-	{Name: OffsetGaps, Feature: "recovery"},
+	{Name: OffsetGaps},
 
-	{Name: "fleet-certificate", Scope: AtFailover, Feature: "fleet"},
-	{Name: "fleet-token", Scope: AtFailover, Feature: "fleet"},
-	{Name: Host, Scope: AtFailover, Feature: "fleet"},
-	{Name: "fleet-rollout", Scope: AtFailover, Feature: "fleet"},
+	{Name: "fleet-certificate", Scope: AtFailover, Mark: "fleet"},
+	{Name: "fleet-token", Scope: AtFailover, Mark: "fleet"},
+	{Name: Host, Scope: AtFailover, Mark: "fleet"},
+	{Name: "fleet-rollout", Scope: AtFailover, Mark: "fleet"},
 
 	{Name: Topology, Scope: AtFailover},
 	{Name: SinkScale, Scope: AtFailover},
 	{Name: Pause, Scope: AtFailover},
 
-	{Name: "link-standby", Feature: "links"},
-	{Name: "mirror", Scope: AtFailover, Feature: "links"},
-	{Name: "link-item", Scope: AtFailover, Feature: "links"},
-	{Name: "link-finding", Scope: AtFailover, Feature: "links"},
-	{Name: "link-copy-back", Scope: RestoreOnly, Feature: "cut-over"},
-	{Name: "link-source", Scope: RestoreOnly, Feature: "links"},
-	{Name: "link", Scope: AtFailover, Feature: "links"},
+	{Name: "link-standby", Mark: "links"},
+	{Name: "mirror", Scope: AtFailover, Mark: "links"},
+	{Name: "link-item", Scope: AtFailover, Mark: "links"},
+	{Name: "link-finding", Scope: AtFailover, Mark: "links"},
+	{Name: "link-copy-back", Scope: RestoreOnly},
+	{Name: "link-source", Scope: RestoreOnly, Mark: "links"},
+	{Name: "link", Scope: AtFailover, Mark: "links"},
 
 	{Name: Topic, Scope: Separately},
 	{Name: Lineage, Scope: Separately},
 	{Name: ProducerIDs, Scope: Separately}, // a generation continues beyond them
-	{Name: "feature", Scope: Separately},   // see Kind.Feature
+	{Name: "feature", Scope: Separately},   // see Kind.Mark
 
 	{Name: Cluster, Scope: Local},
 	{Name: Node, Scope: Local},
@@ -123,7 +123,7 @@ func KindOf(name string) (k Kind, declared bool) {
 	if at := rank(name); at < len(kinds) {
 		return kinds[at], true
 	}
-	return Kind{Name: name, Feature: "recovery"}, false
+	return Kind{Name: name}, false
 }
 
 // OfTopic reports whether the items of a kind are named after a topic, and go wherever that goes.

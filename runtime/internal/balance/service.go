@@ -49,9 +49,6 @@ func (s *Service) prepare(ctx context.Context, options BalanceOptions) (*broker.
 	if err := b.Controller().CatchUp(ctx); err != nil {
 		return nil, err
 	}
-	if err := b.Controller().CanEnable(ctx, controller.FeatureBalance); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrUnsupported, err)
-	}
 	return b, nil
 }
 
@@ -87,10 +84,7 @@ func (s *Service) Start(ctx context.Context, options BalanceOptions) (started Ba
 		}
 		j.adopt(p)
 		started = BalanceStarted{Plan: &p.BalancePlan, Status: j.status(v)}
-		if j.State != Running && j.Number == 1 { // no reason to enable the feature
-			return false, nil
-		}
-		return true, b.Controller().Enable(ctx, controller.FeatureBalance)
+		return j.State == Running || j.Number > 1, nil // a first balance with nothing to move leaves no record
 	})
 	return started, err
 }

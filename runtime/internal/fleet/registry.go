@@ -59,17 +59,15 @@ func (r *Registry) Ready() error {
 }
 
 // Enabled reports whether the cluster has ever had a token or an edge agent.
-func (r *Registry) Enabled() bool { return r.image().Enabled(controller.FeatureFleet) }
+func (r *Registry) Enabled() bool { return r.image().Uses(controller.Fleet) }
 
 func (r *Registry) alter(ctx context.Context, changes ...controller.ObjectChange) error {
 	b, err := r.node.brokerParts()
 	if err != nil {
 		return err
 	}
-	if !b.catalog.Controller().Image().Enabled(controller.FeatureFleet) {
-		if err := b.catalog.Controller().Enable(ctx, controller.FeatureFleet); err != nil {
-			return err
-		}
+	if err := b.catalog.Controller().Use(ctx, controller.Fleet); err != nil {
+		return err
 	}
 	return b.catalog.Controller().AlterObjects(ctx, changes...)
 }

@@ -108,13 +108,13 @@ func Prepare(ctx context.Context, control controller.Ref, t *topologies.Topology
 	if _, err := ReleaseOf(stored); err != nil {
 		return err
 	}
-	return control.Enable(ctx, controller.FeatureFleet)
+	return control.Use(ctx, controller.Fleet)
 }
 
 // Store is control.RollbackIf, with the author and the strategy of the Change in ctx.
 func Store(ctx context.Context, control controller.Ref, d controller.Deployment, back, ifVersion int) (_ *controller.Deployment, err error) {
 	c, ok := ctx.Value(changeKey{}).(*Change)
-	if !ok || !control.Image().Enabled(controller.FeatureFleet) {
+	if !ok || !control.Image().Uses(controller.Fleet) {
 		return control.RollbackIf(ctx, d, back, ifVersion)
 	}
 	if d.Author, c.before = c.Author, control.Image(); c.Strategy != nil {

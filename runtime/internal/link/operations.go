@@ -244,7 +244,7 @@ func allowStandby(ctx context.Context, s *call, q linkapi.LinkRequest) (r linkap
 	if !q.Revoke {
 		change.Value = linkmeta.Present
 	}
-	if err = s.Control().Enable(ctx, controller.FeatureLinks); err == nil {
+	if err = s.Control().Use(ctx, controller.Links); err == nil {
 		err = s.Put(ctx, change)
 	}
 	var allowed []string

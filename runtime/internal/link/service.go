@@ -104,7 +104,7 @@ func (s *Service) Start() (stop func()) {
 	s.jobs.open(life)
 	used, use := context.WithCancel(life)
 	unwatch := s.node.Control().Watch(func(image *controller.Image) {
-		if image.Enabled(controller.FeatureLinks) {
+		if image.Uses(controller.Links) {
 			use()
 		}
 	})
@@ -205,7 +205,7 @@ func (s *Service) forEachLink(run *supervise.Run, wanted func(linkmeta.Link) boo
 // Coordinator returns the node that changes and describes links, if that is another one.
 // Before the first link any node does, since the controller may be of a release without links.
 func (s *Service) Coordinator() (peerhttp.Member, bool) {
-	if s.running() && s.node.Control().Image().Enabled(controller.FeatureLinks) {
+	if s.running() && s.node.Control().Image().Uses(controller.Links) {
 		for _, m := range s.Peers.Members() {
 			if m.ID == s.Broker().Leaders.ControllerNode() && !m.Self && m.Up {
 				return m, true

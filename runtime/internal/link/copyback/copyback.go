@@ -41,9 +41,6 @@ func newCopyBack(s *session.Session, state *State, o Options) *copyBack {
 		local:  &wireLog{end: cluster.LastStable, explain: locally, stepped: func() {}},
 		store:  checkpointStore{node: s.Node},
 	}
-	if !s.View().Enabled(controller.FeatureCutover) {
-		c.store.unstored = map[partition.ID]Stored{}
-	}
 	o.ReserveKeys = s.Memory.ReserveKeys
 	o.Local, o.Source, o.Store = c.local, c.source, c.store
 	o.Generation = s.View().Lineage().Current().ID
@@ -129,9 +126,6 @@ var errNotCoordinator = errors.New("the controller has moved")
 // checkpointStore keeps the copier's checkpoints in the cluster metadata.
 type checkpointStore struct {
 	node *session.Node
-	// unstored, if not nil, takes their place for a rollback in a cluster that has nodes of an earlier
-	// release. If that rollback is interrupted, the next one compares the records.
-	unstored map[partition.ID]Stored
 }
 
 // obsoleteCheckpoints are those whose link or topic is gone, or whose topic is mirrored again.
@@ -151,9 +145,6 @@ func obsoleteCheckpoints(v *mirror.View) []controller.Object {
 
 // Load implements Store.
 func (c checkpointStore) Load(id partition.ID) Stored {
-	if c.unstored != nil {
-		return c.unstored[id]
-	}
 	view := c.node.View()
 	if o, ok := view.Object(linkmeta.CopyBackKind, view.CheckpointName(id)); ok {
 		return Stored{Value: o.Value, Version: o.Version}
@@ -167,9 +158,7 @@ func (c checkpointStore) Save(ctx context.Context, checkpoints map[partition.ID]
 	defer cancel()
 	var changes []controller.ObjectChange
 	for id, stored := range checkpoints {
-		if view := c.node.View(); c.unstored != nil {
-			c.unstored[id] = stored
-		} else if view.Mirrors[id.Topic].Link != "" {
+		if view := c.node.View(); view.Mirrors[id.Topic].Link != "" {
 			changes = append(changes, controller.ObjectChange{Kind: linkmeta.CopyBackKind, Name: view.CheckpointName(id), Value: stored.Value, IfVersion: stored.Version})
 		}
 	}

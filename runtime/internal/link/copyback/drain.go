@@ -54,7 +54,6 @@ func newBackDrain(s *session.Session, state *State, mirrors []mirror.Topic, q li
 // Drain brings the source up to the ends of frozen topics, and commits their groups' offsets
 // there. With Force it appends after records that other producers have written to the source.
 func Drain(ctx context.Context, s *session.Session, state *State, mirrors []mirror.Topic, ends map[partition.ID]session.ReplicaReport, q linkapi.LinkRequest) drained {
-	_ = s.Control().Enable(ctx, controller.FeatureCutover) // see checkpointStore.unstored
 	state.interruptStep()
 	d := newBackDrain(s, state, mirrors, q, drainPatience)
 	defer d.Release()

@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/backoff"
@@ -41,12 +40,12 @@ type backLoop struct {
 	work  *supervise.Work
 	copy  *copyBack // nil while there are no topics
 
-	failures                         int  // of consecutive steps
-	refreshed                        bool // by the last step
-	lags                             map[partition.ID]session.Lag
-	groups                           *groupsBack
-	trims                            finding.Findings
-	nextGroups, nextTrim, nextEnable time.Time
+	failures             int  // of consecutive steps
+	refreshed            bool // by the last step
+	lags                 map[partition.ID]session.Lag
+	groups               *groupsBack
+	trims                finding.Findings
+	nextGroups, nextTrim time.Time
 }
 
 // Loop runs until ctx ends. It never takes the link's turn.
@@ -57,7 +56,6 @@ func Loop(ctx context.Context, run *supervise.Run, s *session.Session, state *St
 	defer l.work.Done()
 	defer l.reset()
 	for run.Proceed() && ctx.Err() == nil {
-		l.enableCheckpoints(ctx)
 		if more := l.step(ctx); !more {
 			_ = backPause.Wait(ctx, l.failures) // the loop checks ctx
 		}
@@ -71,19 +69,7 @@ func (l *backLoop) reset() {
 	if l.copy != nil {
 		l.copy.Release()
 	}
-	*l = backLoop{s: l.s, state: l.state, work: l.work, nextEnable: l.nextEnable}
-}
-
-// enableCheckpoints does not wait for a rollback, during which a node may be down. An upgrade alone
-// enables nothing: earlier releases have stored no Promotion.
-func (l *backLoop) enableCheckpoints(ctx context.Context) {
-	if l.s.View().Enabled(controller.FeatureCutover) || !mirror.CanRollBack(l.s.Link) || time.Now().Before(l.nextEnable) {
-		return
-	}
-	if slices.ContainsFunc(l.s.Mirrors(linkapi.Promoted), func(m mirror.Topic) bool { return m.Promotion != nil && !m.Rehearsal }) {
-		_ = l.s.Control().Enable(ctx, controller.FeatureCutover) // or a later call does
-		l.nextEnable = time.Now().Add(session.SyncEveryMax)
-	}
+	*l = backLoop{s: l.s, state: l.state, work: l.work}
 }
 
 func (l *backLoop) copies(m mirror.Topic) bool {
@@ -120,9 +106,6 @@ func (l *backLoop) step(ctx context.Context) (more bool) {
 
 func (l *backLoop) connect(ctx context.Context) error {
 	if l.copy == nil {
-		if err := l.s.Control().Enable(ctx, controller.FeatureCutover); err != nil {
-			return err
-		}
 		l.copy = newCopyBack(l.s, l.state, Options{Paced: true})
 		l.copy.source.stepped, l.copy.local.stepped = l.work.Progress, l.work.Progress
 		l.copy.source.Throttle = cluster.NewThrottle(l.s.Link.Throttle)

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
@@ -259,7 +258,6 @@ func (p *promotion) checkCopyBack(ctx context.Context) error {
 	for _, right := range missing {
 		p.Fail("", right)
 	}
-	p.Fail("", p.Control().CanEnable(ctx, controller.FeatureCutover))
 	return err
 }
 
@@ -282,11 +280,6 @@ func (p *promotion) leaveOutDeleted(topics map[string]cluster.Topic) {
 // prepareWayBack precedes the decision, so that a cut-over which ends by itself copies back too.
 // A request that says nothing leaves a promoted topic as it is.
 func (p *promotion) prepareWayBack(ctx context.Context) error {
-	if p.startsCopyBack() {
-		if err := p.Control().Enable(ctx, controller.FeatureCutover); err != nil {
-			return err
-		}
-	}
 	var changed []mirror.Topic
 	for _, m := range p.wantedIn() {
 		if m.CopyBack != p.startsCopyBack() && (p.request.CopyBack != nil || m.State == linkapi.Mirroring) {

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/runtime/internal/coordinated"
@@ -33,11 +32,6 @@ const (
 // whole, the outcomes that it reads are the last ones, and their records are here.
 func checkTransactions(ctx context.Context, p *promotion) error {
 	p.transactions = surveyTransactions(ctx, p.Session, p.moving, recordsHere(ctx, p.Session, p.moving))
-	if p.request.DryRun && len(p.transactions.Imports) > 0 {
-		if err := p.Control().CanEnable(ctx, controller.FeatureCutover); err != nil {
-			p.Note("a node of an earlier release would not take its transactional ids: %s", err)
-		}
-	}
 	for topic, ids := range p.transactions.Open {
 		p.waitFor(topic, fmt.Errorf("a transaction is open at the source, of %s; stop a Flink job with a savepoint, which commits it", someIDs(ids)))
 	}

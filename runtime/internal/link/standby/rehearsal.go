@@ -43,7 +43,7 @@ func beginRehearsal(ctx context.Context, s *syncer.Turn) error {
 	case fence.Set() && (fence.By != linkapi.RehearsalKind || s.Link.State != linkapi.Rehearsing):
 		return errors.New(fence.String())
 	case s.Link.State == linkapi.Mirroring, s.Link.State == linkapi.Paused:
-		if err := cmp.Or(s.Control().Enable(ctx, controller.FeatureRecovery), cutover.Advance(ctx, s)); err != nil {
+		if err := cutover.Advance(ctx, s); err != nil {
 			return err
 		}
 		if err := storeSavepoint(ctx, s.Session); err != nil {

@@ -177,11 +177,6 @@ func (f *failback) rejoinTopic(ctx context.Context, m mirror.Topic) error {
 	if plan.recopy != "" {
 		return f.recopy(ctx, m, plan.recopy)
 	}
-	if len(plan.cuts) > 0 { // an earlier release would serve their records
-		if err := f.s.Control().Enable(ctx, controller.FeatureRecovery); err != nil {
-			return err
-		}
-	}
 	return f.follow(ctx, m, t, plan)
 }
 

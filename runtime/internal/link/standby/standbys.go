@@ -123,7 +123,7 @@ func (s *Standbys) remember(ctx context.Context, cluster string, contact linkmet
 		}
 		changes = append(changes, session.Deletions(all[silent:silent+1])...)
 	}
-	if err := s.control().Enable(ctx, controller.FeatureLinks); err != nil {
+	if err := s.control().Use(ctx, controller.Links); err != nil {
 		return err
 	}
 	return s.control().AlterObjects(ctx, changes...)

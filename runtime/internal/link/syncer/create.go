@@ -22,7 +22,7 @@ func Store(ctx context.Context, s *Turn, changes ...controller.ObjectChange) err
 	if s.Link.Version == controller.ObjectAbsent && len(s.View().Links) >= linksMax {
 		return finding.Invalid("a cluster has at most %d links; delete one", linksMax)
 	}
-	if err := s.Control().Enable(ctx, controller.FeatureLinks); err != nil {
+	if err := s.Control().Use(ctx, controller.Links); err != nil {
 		return err
 	}
 	if s.Link.From != "" {
@@ -79,10 +79,6 @@ func Create(ctx context.Context, s *Turn, q linkapi.LinkRequest) (r linkapi.Link
 	s.Link.State = linkapi.Mirroring
 	if err := Store(ctx, s); err != nil {
 		return r, err
-	}
-	if !s.Link.Standby {
-		// Now, because a node may be down at the promotion. If this fails, promote tries again and says why.
-		_ = s.Control().Enable(ctx, controller.FeatureCutover)
 	}
 	s.Fail("", p.Apply(ctx, s.Session))
 	first := s.NewPass()

@@ -191,15 +191,15 @@ func storeItems(ctx context.Context, s *session.Session, changes []itemChange, r
 	if err := s.Put(ctx, objects...); err != nil {
 		return err
 	}
-	return cmp.Or(copyGrowthFloors(ctx, s), enableKeptFeatures(ctx, s))
+	return cmp.Or(copyGrowthFloors(ctx, s), useKeptSubsystems(ctx, s))
 }
 
-// enableKeptFeatures does not leave that to the failover, since it needs every node.
-func enableKeptFeatures(ctx context.Context, s *session.Session) error {
+// useKeptSubsystems starts the services that act on kept items, so that they run at the failover.
+func useKeptSubsystems(ctx context.Context, s *session.Session) error {
 	for key, item := range session.CopiedItems(s) {
 		name, _ := linkmeta.SplitKey(key)
-		if kind, declared := inventory.KindOf(name); declared && item.Kept != nil && kind.Feature != "" {
-			if err := s.Control().Enable(ctx, controller.Feature(kind.Feature)); err != nil {
+		if kind, declared := inventory.KindOf(name); declared && item.Kept != nil && kind.Mark != "" {
+			if err := s.Control().Use(ctx, controller.Mark(kind.Mark)); err != nil {
 				return err
 			}
 		}

@@ -48,10 +48,6 @@ func (ts *Tokens) monitorKey(run *supervise.Run) {
 }
 
 func (ts *Tokens) maintain(ctx context.Context, log *slog.Logger) {
-	// That takes every node, and one may be down when the first token is wanted.
-	if err := ts.metadata.Enable(ctx, controller.FeatureDelegationTokens); err != nil && ctx.Err() == nil {
-		log.Info("delegation tokens cannot be created yet", "why", err)
-	}
 	if err := ts.sweep(ctx); err != nil && ctx.Err() == nil {
 		log.Warn("cannot remove expired delegation tokens; they are refused, and the next sweep tries again", "err", err)
 	}

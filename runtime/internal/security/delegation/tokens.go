@@ -37,7 +37,6 @@ var (
 type Metadata interface {
 	Image() *controller.Image
 	CatchUp(context.Context) error
-	Enable(context.Context, controller.Feature) error
 	AlterObjects(context.Context, ...controller.ObjectChange) error
 }
 
@@ -101,12 +100,6 @@ func (ts *Tokens) current() *index {
 // Create issues a token.
 func (ts *Tokens) Create(ctx context.Context, q Request) (Token, error) {
 	if err := q.check(); err != nil {
-		return Token{}, err
-	}
-	if err := ts.metadata.Enable(ctx, controller.FeatureDelegationTokens); err != nil {
-		if refusal, ok := errors.AsType[*controller.Refusal](err); ok {
-			err = refuse(kerr.DelegationTokenAuthDisabled, "%s", refusal.Why)
-		}
 		return Token{}, err
 	}
 	if err := ts.makeRoom(ctx, q.Requester); err != nil {

@@ -5,7 +5,6 @@ package backup
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"sync/atomic"
@@ -52,17 +51,14 @@ type Keeper struct {
 
 	writes     retry.Step
 	switchedAt time.Time
-	// backupWaits is why the backup could not begin when this node last tried.
-	backupWaits atomic.Pointer[string]
 	// besideOthers says that the cluster was empty, and has found other clusters in the store.
 	besideOthers atomic.Bool
 	pointWork    *supervise.Work
 
 	groups retry.Step // belongs to PointPass
 
-	purges   retry.Step
-	purger   *purger
-	probedAt time.Time
+	purges retry.Step
+	purger *purger
 }
 
 // NewKeeper returns a Keeper for one run of the tier's actor.
@@ -127,11 +123,6 @@ func (k *Keeper) PurgePass(ctx context.Context) {
 		k.purges.Reset()
 		return
 	}
-	if time.Since(k.probedAt) >= k.Guard.HeartbeatPeriod() {
-		_ = k.Cluster.Controller().Enable(ctx, controller.FeatureRefill) // refused until all nodes are upgraded
-		_ = k.Cluster.Controller().Enable(ctx, controller.FeatureTierMerge)
-		k.probedAt = time.Now()
-	}
 	if k.purger == nil {
 		k.purger = newPurger(k.Env)
 	}
@@ -162,9 +153,6 @@ func (k *Keeper) Describe(status *tierapi.TierStatus) {
 	k.describeGrace(v, status)
 	lastRefill, _ := metadata.Object[tierapi.TierRestored](v.Image, metadata.RefilledName)
 	describeRefill(status, lastRefill, k.Cluster.Grace(v), time.Now())
-	if why := k.backupWaits.Load(); why != nil && !v.BackedUp() {
-		tierapi.Warn(status, "--tier-backup has not begun: %s", *why)
-	}
 	switch {
 	case v.Fence().Set(): // it speaks for itself
 	case k.Guard.Undecided():
@@ -254,7 +242,7 @@ func (k *Keeper) describeGrace(v *metadata.View, status *tierapi.TierStatus) {
 }
 
 func (k *Keeper) beginBackup(ctx context.Context, v *metadata.View) error {
-	if (!v.InUse() || k.backupWaits.Load() != nil) && !k.switchDue() {
+	if !v.InUse() && !k.switchDue() {
 		return nil
 	}
 	if !v.InUse() {
@@ -264,16 +252,8 @@ func (k *Keeper) beginBackup(ctx context.Context, v *metadata.View) error {
 			return err
 		}
 	}
-	for _, f := range []controller.Feature{controller.FeatureRecovery, controller.FeatureTiering} {
-		err := k.Cluster.Controller().Enable(ctx, f)
-		if refused, ok := errors.AsType[*controller.Refusal](err); ok { // a rolling upgrade waits for health after each node
-			k.backupWaits.Store(&refused.Why)
-			return nil
-		}
-		if err != nil {
-			return fmt.Errorf("--tier-backup: %w", err)
-		}
+	if err := k.Cluster.Controller().Use(ctx, controller.Tiering); err != nil {
+		return fmt.Errorf("--tier-backup: %w", err)
 	}
-	_ = k.Cluster.Controller().Enable(ctx, controller.FeatureRefill) // PurgePass repeats it
 	return k.Cluster.Controller().AlterObjects(ctx, metadata.Put(controller.TierBackup, true), metadata.Remove(metadata.DroppedName))
 }

@@ -47,7 +47,7 @@ func (g *Guard) Leads(v *metadata.View) bool {
 // Pass makes the check that is due.
 func (c *Checker) Pass(ctx context.Context) {
 	switch v := c.Cluster.View(); {
-	case v.Paused() || !v.Enabled(controller.FeatureTiering):
+	case v.Paused() || !v.Uses(controller.Tiering):
 		c.guard.writable.Store(0)
 		c.guard.verified.Store(0)
 		c.checks.Reset()

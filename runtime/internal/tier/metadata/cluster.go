@@ -92,7 +92,6 @@ func (c *Cluster) settings(v *View) tierstore.Settings {
 	return tierstore.Settings{
 		Paused:       v.Paused(),
 		Incarnations: Usable(StateOf(image).Incarnations),
-		AllUpgraded:  image.Enabled(controller.FeatureTierMerge),
 		CopyRate:     number("remote.log.manager.copy.max.bytes.per.second"), FetchRate: number("remote.log.manager.fetch.max.bytes.per.second"),
 		FetchWait: millis("remote.fetch.max.wait.ms"), LookupTimeout: millis("remote.list.offsets.request.timeout.ms"),
 	}

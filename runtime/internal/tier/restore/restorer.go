@@ -87,7 +87,7 @@ func (r *restorer) run(ctx context.Context) error {
 
 // begin stores the order, and lets the cluster read the source's files.
 func (r *restorer) begin(ctx context.Context) error {
-	if err := r.Cluster.Controller().Enable(ctx, controller.FeatureTiering); err != nil {
+	if err := r.Cluster.Controller().Use(ctx, controller.Tiering); err != nil {
 		return err
 	}
 	err := r.storeOrder(ctx)

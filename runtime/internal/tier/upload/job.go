@@ -144,7 +144,7 @@ func (j *job) situation() (is situation) {
 		orphans: orphanCauses{owned: len(v.Owned), drops: j.env.Tier.DeleteDrops()},
 		lost:    j.log.Lost(), branched: v.Branched(), switchedOff: !j.log.Enabled() && head.Manifest != (tierstore.FileID{}),
 		repaired: j.log.Repaired().CheckDue(), mayUpkeep: j.upkeep.Due(), maySweep: j.sweeps.Due(),
-		mayMerge: !head.Empty() && j.env.Tier.Settings().AllUpgraded && j.merges.Due(), changes: j.tierChanges(),
+		mayMerge: !head.Empty() && j.merges.Due(), changes: j.tierChanges(),
 	}
 	way := routeOf(j.ref, v.BackedUp())
 	is.tier = j.tierBacklog(way, j.ref.LastStable())

@@ -92,7 +92,7 @@ func New(e *Env, run *supervise.Run) *Uploader {
 
 // Pass starts the steps that are due.
 func (u *Uploader) Pass(context.Context) {
-	if !u.Cluster.View().Enabled(controller.FeatureTiering) {
+	if !u.Cluster.View().Uses(controller.Tiering) {
 		return
 	}
 	u.diskFull.Store(u.Disk.Writable() != nil)
