@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/runtime/daemon"
 )
 
 func newAudit() *cobra.Command {
@@ -44,7 +44,7 @@ that, keep the hash that this command prints elsewhere, and pass it as --hash th
 		if info, err := os.Stat(path); err == nil && info.IsDir() {
 			path = config.AuditPath(path)
 		}
-		report, err := admin.VerifyAuditLog(path, *anchors...)
+		report, err := daemon.VerifyAuditLog(path, *anchors...)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			return fmt.Errorf("no audit log at %s; name the node's data directory, or the file of its --audit-log", path)

@@ -9,7 +9,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/validate"
-	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -62,7 +62,7 @@ For each path it prints:
 		}
 		t, faults := validate.Loader(false, cli.Java(cmd, nil))(d)
 		if t == nil || len(t.Agents)+len(t.Topics) == 0 || !(def.Lenient || def.Compat) && topologies.Failed(faults, d.Agent) {
-			return &admin.ConfigError{Faults: faults}
+			return &deploy.ConfigError{Faults: faults}
 		}
 		return capacity.Run(cmd, f, *form, t, args[0])
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/javaclass"
 	"github.com/sluicehq/sluice/topologies/load"
@@ -47,7 +47,7 @@ with which they form a sluice cluster, and lists the changes on stderr. Several 
 				return &cli.UsageError{Err: fmt.Errorf("%s is YAML already", path)}
 			}
 		}
-		d, err := admin.ReadDefinition(admin.Definition{Lenient: true, Properties: sys}, args...)
+		d, err := deploy.ReadDefinition(deploy.Definition{Lenient: true, Properties: sys}, args...)
 		if err != nil {
 			return &cli.ExitError{Code: cli.ExitConfig, Err: err}
 		}

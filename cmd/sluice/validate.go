@@ -9,7 +9,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/flumeng"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/validate"
-	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/deploy"
 )
 
 func newValidate() *cobra.Command {
@@ -68,7 +68,7 @@ components it keeps, the properties each one receives, and the errors it records
 			return err
 		}
 		f.Java = cli.Java(cmd, properties)
-		base := admin.Definition{Agent: f.Agent, Compat: f.Compat, Properties: properties}
+		base := deploy.Definition{Agent: f.Agent, Compat: f.Compat, Properties: properties}
 		if f.AsFlume != "" {
 			return validate.AsFlume(cmd.OutOrStdout(), *form, base, f)
 		}

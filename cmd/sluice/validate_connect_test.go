@@ -18,7 +18,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/failure"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/validate"
 	"github.com/sluicehq/sluice/internal/testing/tier"
-	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/deploy"
 )
 
 const (
@@ -58,7 +58,7 @@ func run(t *testing.T, form, conf, address string, timeout time.Duration) (out s
 		t.Fatal(err)
 	}
 	var w strings.Builder
-	err := validate.Files(t.Context(), &w, form, admin.Definition{}, &validate.Flags{Connect: timeout > 0, ConnectTimeout: timeout}, []string{path})
+	err := validate.Files(t.Context(), &w, form, deploy.Definition{}, &validate.Flags{Connect: timeout > 0, ConnectTimeout: timeout}, []string{path})
 	if strings.Contains(w.String(), "s3cret") {
 		t.Errorf("the output shows a password:\n%s", &w)
 	}

@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';
 import path from 'node:path';
-import { packageCommands } from '../../runtime/admin/internal/console/static/pages/hosts/commands.js';
+import { packageCommands } from '../../runtime/internal/adminserver/internal/console/static/pages/hosts/commands.js';
 import { freePort, root, scratch, start } from './cluster.js';
 import { Hosts } from './edge.js';
 import { checkAccessibility, keepPicture, scenario } from './harness.js';

@@ -79,7 +79,7 @@ let built;
 export function binary() {
   return built ??= (async () => {
     if (process.env.SLUICE_BIN) {
-      process.env.SLUICE_DEV_CONSOLE ??= path.join(root, 'runtime/admin/internal/console/static');
+      process.env.SLUICE_DEV_CONSOLE ??= path.join(root, 'runtime/internal/adminserver/internal/console/static');
       return path.resolve(process.env.SLUICE_BIN);
     }
     const file = path.join(scratch(), 'sluice');

@@ -1,6 +1,6 @@
 // What holds for the console as a whole.
 import assert from 'node:assert/strict';
-import { pages } from '../../runtime/admin/internal/console/static/pages.js';
+import { pages } from '../../runtime/internal/adminserver/internal/console/static/pages.js';
 import { checkAccessibility, loaded, scenario } from './harness.js';
 
 /** Goes to a page as a link would, and waits for its data. */

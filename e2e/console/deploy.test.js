@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { diffLines } from '../../runtime/admin/internal/console/static/pages/deploy/diff.js';
+import { diffLines } from '../../runtime/internal/adminserver/internal/console/static/pages/deploy/diff.js';
 import { checkAccessibility, scenario } from './harness.js';
 
 const secret = 'hunter2-canary';

@@ -6,7 +6,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
-import { pages } from '../../runtime/admin/internal/console/static/pages.js';
+import { pages } from '../../runtime/internal/adminserver/internal/console/static/pages.js';
 import { launch, loaded, openTab, shoot } from './browser.js';
 import { setUp } from './harness.js';
 

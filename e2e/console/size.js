@@ -9,7 +9,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs, promisify } from 'node:util';
-import { pages } from '../../runtime/admin/internal/console/static/pages.js';
+import { pages } from '../../runtime/internal/adminserver/internal/console/static/pages.js';
 import { loaded } from './browser.js';
 import { eventually, passwords, setUp } from './harness.js';
 

@@ -22,7 +22,7 @@ var exemptions = map[string][]string{
 		"actors/sink/internal/file longestCall",
 		"actors/sink/internal/file openFiles",
 		"actors/source/internal/java defaultTimeout",
-		"runtime/admin withheldFor",
+		"runtime/internal/adminserver withheldFor",
 		"runtime/internal/link/standby purgeWait",
 		"runtime/internal/dlq deliverTimeout",
 		"runtime/internal/link/syncer syncTimeout",
@@ -70,7 +70,7 @@ var exemptions = map[string][]string{
 		"actors/sink/internal/httpheader RetryAfterMax",
 		"actors/sink/internal/iceberg maxCommitInterval",
 		"actors/txn DefaultConfig",
-		"runtime/admin DeployWaitMax",
+		"runtime/internal/adminserver deployWaitMax",
 		"internal/chaos/fault.go",
 		"runtime/internal/fleet maxSoak",
 		"runtime/internal/fleet/edge maxThrottle",
@@ -92,7 +92,7 @@ var exemptions = map[string][]string{
 		"actors/source/internal/spooldir deleteAfter",
 		"actors/source/internal/taildir copyAgeMax",
 		"internal/client/",
-		"runtime/admin serve",
+		"runtime/internal/adminserver serve",
 	},
 	"a unit or calendar arithmetic": {
 		"actors/share duration",
@@ -115,7 +115,7 @@ var exemptions = map[string][]string{
 		"internal/load/measure/",
 	},
 	"the console's time axis, a fixed number of samples": {
-		"runtime/admin/internal/timeseries Window",
+		"runtime/internal/adminserver/internal/timeseries Window",
 	},
 }
 

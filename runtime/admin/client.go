@@ -1,8 +1,12 @@
+// Package admin has the client of a node's HTTP API, and the JSON types that it takes and returns.
+// docs/reference/http-api.md describes the routes and the fields.
 package admin
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,10 +16,12 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/security/trust"
 	"github.com/sluicehq/sluice/internal/socketpath"
 	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/internal/text/servertext"
@@ -24,6 +30,9 @@ import (
 
 // DefaultServer is where `sluice serve` listens unless told otherwise.
 const DefaultServer = "http://127.0.0.1:8484"
+
+// SocketName is the API's socket in a node's data directory.
+const SocketName = "admin.sock"
 
 // ErrUnreachable is what a client says when no node answers.
 var ErrUnreachable = errors.New("no node answers")
@@ -39,6 +48,129 @@ type Client struct {
 	list   *serverList
 	pinned *member // see Pinned
 	node   string  // see On
+}
+
+// First returns a client of the first server of a list alone, and its name. It is for requests
+// about one node, which no other may answer. Without a list it returns c and "".
+func (c *Client) First() (_ *Client, server string) {
+	if c.list == nil {
+		return c, ""
+	}
+	first := c.list.members[0]
+	return c.via(first), first.server
+}
+
+// Pinned returns a client that stays with the server that c asked last, for what only that node knows.
+func (c *Client) Pinned() *Client {
+	if c.list == nil || c.pinned != nil {
+		return c
+	}
+	pinned := *c
+	pinned.pinned = c.list.current.Load()
+	return &pinned
+}
+
+// via returns a client of m alone, with the node and the timeout of c.
+func (c *Client) via(m *member) *Client { return m.On(c.node).withTimeout(c.http.Timeout) }
+
+// NeedsCredentials is false for a client of a node's socket, whose file mode is its check.
+func (c *Client) NeedsCredentials() bool {
+	if c.list != nil {
+		return slices.ContainsFunc(c.list.members, (*member).NeedsCredentials)
+	}
+	return !c.socket
+}
+
+// LogIn has c use the credentials. Call it before the first request.
+func (c *Client) LogIn(with Credentials) {
+	if c.list != nil {
+		for _, m := range c.list.members { // each decides by its own address whether they may be sent
+			m.LogIn(with)
+		}
+		return
+	}
+	if c.socket {
+		return
+	}
+	base := trust.Transport(&http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: with.TLS})
+	c.http.Transport = loginTransport{base: base, authorization: with.Authorization, upgrade: with.TLS != nil && !c.hasScheme, noScheme: !c.hasScheme}
+	// The transport would send the credentials to wherever a redirect points.
+	c.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+}
+
+// explainTLS says what to do about a request that failed over TLS or for want of it, or returns nil.
+func (c *Client) explainTLS(err error) error {
+	var unverified *tls.CertificateVerificationError
+	var alert *net.OpError
+	var advice string
+	switch {
+	case errors.Is(err, errCredentials):
+		return servertext.WithoutURL(err)
+	case errors.Is(err, errWithheld):
+		return NewError(fmt.Sprintf("%s asks for a login, and %v: use --server https://HOST:PORT with a node that has --http-tls, "+
+			"or on loopback allow clear text with --server http://127.0.0.1:PORT", c.server, errWithheld), ErrUnauthenticated)
+	case errors.Is(err, http.ErrSchemeMismatch):
+		advice = "the node has no TLS there: start it with --http-tls, or use --server http://HOST:PORT"
+	case errors.As(err, &unverified):
+		advice = "give the node's CA as ssl.truststore.location in --command-config FILE, and use a name from its certificate in --server"
+	case errors.As(err, &alert) && alert.Op == "remote error":
+		advice = "the node refused the handshake: check ssl.keystore.location in --command-config FILE"
+	default:
+		return nil
+	}
+	explained := NewError(fmt.Sprintf("cannot connect to %s (%v); %s", c.server, servertext.WithoutURL(err), advice), ErrUnreachable)
+	if alert != nil { // a refused login is an answer
+		return explained
+	}
+	return &outage{explained, fmt.Sprintf("%v; %s", servertext.WithoutURL(err), advice)}
+}
+
+// DeadLetterQueues lists the queues of one node, or of the cluster if node is "".
+func (c *Client) DeadLetterQueues(ctx context.Context, node string) (DeadLetterQueues, error) {
+	return get[DeadLetterQueues](ctx, c, dlqURL("", node, url.Values{}))
+}
+
+// DeadLetters returns a page of a node's queue. It ignores q.IDs.
+func (c *Client) DeadLetters(ctx context.Context, node string, q DeadLetterQuery) (DeadLetterPage, error) {
+	return get[DeadLetterPage](ctx, c, dlqURL("/letters", node, url.Values{
+		"queue": {q.Queue}, "code": {q.Code}, "where": {q.Where}, "cursor": {q.Cursor},
+		"limit": {strconv.Itoa(q.Limit)}, "maxBody": {strconv.Itoa(q.MaxBody)}, "unredacted": {strconv.FormatBool(q.Unredacted)},
+	}))
+}
+
+// DeadLetter returns one letter, whole.
+func (c *Client) DeadLetter(ctx context.Context, node, queue, id string) (DeadLetter, error) {
+	return get[DeadLetter](ctx, c, dlqURL("/letter", node, url.Values{"queue": {queue}, "id": {id}}))
+}
+
+// UnredactedDeadLetter is DeadLetter, with the event even if that has not passed its source's masking.
+func (c *Client) UnredactedDeadLetter(ctx context.Context, node, queue, id string) (DeadLetter, error) {
+	return get[DeadLetter](ctx, c, dlqURL("/letter", node, url.Values{"queue": {queue}, "id": {id}, "unredacted": {"true"}}))
+}
+
+// EditDeadLetter changes a letter and returns it.
+func (c *Client) EditDeadLetter(ctx context.Context, node string, edit DeadLetterEdit) (DeadLetter, error) {
+	return post[DeadLetter](ctx, c, dlqURL("/edit", node, url.Values{}), edit)
+}
+
+// RedriveDeadLetters starts a redrive.
+func (c *Client) RedriveDeadLetters(ctx context.Context, node string, request DeadLetterRedrive) (DeadLetterJob, error) {
+	return post[DeadLetterJob](ctx, c, dlqURL("/redrive", node, url.Values{}), request)
+}
+
+// PurgeDeadLetters starts a purge.
+func (c *Client) PurgeDeadLetters(ctx context.Context, node string, request DeadLetterPurge) (DeadLetterJob, error) {
+	return post[DeadLetterJob](ctx, c, dlqURL("/purge", node, url.Values{}), request)
+}
+
+// DeadLetterJob returns the progress of a redrive or purge.
+func (c *Client) DeadLetterJob(ctx context.Context, node, id string) (DeadLetterJob, error) {
+	return get[DeadLetterJob](ctx, c, dlqURL("/job", node, url.Values{"id": {id}}))
+}
+
+// CancelDeadLetterJob stops a redrive or purge.
+func (c *Client) CancelDeadLetterJob(ctx context.Context, node, id string) (DeadLetterJob, error) {
+	return post[DeadLetterJob](ctx, c, dlqURL("/cancel", node, url.Values{}), DeadLetterCancel{id})
 }
 
 // NewClient asks the node at server: HOST:PORT, an http URL, the path of a node's socket
@@ -99,76 +231,6 @@ func isHostPort(server string) bool {
 	return err != nil
 }
 
-// Status is the node at this moment.
-func (c *Client) Status(ctx context.Context) (Status, error) {
-	return get[Status](ctx, c, "/api/v1/status")
-}
-
-// Topologies are the definitions that run.
-func (c *Client) Topologies(ctx context.Context) ([]Deployed, error) {
-	return get[[]Deployed](ctx, c, "/api/v1/topologies")
-}
-
-// Ready is the node's readiness with its reasons.
-func (c *Client) Ready(ctx context.Context) (Readiness, error) {
-	return get[Readiness](ctx, c, "/readyz?verbose")
-}
-
-// Plan says what Deploy would do.
-func (c *Client) Plan(ctx context.Context, d Definition) (Outcome, error) {
-	return post[Outcome](ctx, c, "/api/v1/plan", d)
-}
-
-// Deploy runs d on the node: all of it or nothing.
-func (c *Client) Deploy(ctx context.Context, d Definition) (Outcome, error) {
-	return post[Outcome](ctx, c, "/api/v1/deploy", d)
-}
-
-// Undeploy stops and forgets the definition called name.
-func (c *Client) Undeploy(ctx context.Context, name string) error {
-	return c.command(ctx, "/api/v1/undeploy", named{name})
-}
-
-// Reload makes the node read the files of the definition called name again.
-func (c *Client) Reload(ctx context.Context, name string) (Outcome, error) {
-	return post[Outcome](ctx, c, "/api/v1/reload", named{name})
-}
-
-// ScaleSink has so many instances of a sink run; 0 is what its definition says.
-func (c *Client) ScaleSink(ctx context.Context, s Sinks) error {
-	return c.command(ctx, "/api/v1/scale/sink", s)
-}
-
-// Rollback deploys an earlier version anew, and says as which one.
-func (c *Client) Rollback(ctx context.Context, b Back) (Version, error) {
-	return post[Version](ctx, c, "/api/v1/topology/rollback", b)
-}
-
-// History are the last versions of a definition, the oldest first.
-func (c *Client) History(ctx context.Context, name string) ([]Version, error) {
-	return get[[]Version](ctx, c, "/api/v1/topology/history?name="+url.QueryEscape(name))
-}
-
-// ActorTree is the node's supervision tree.
-func (c *Client) ActorTree(ctx context.Context) (ActorNode, error) {
-	return get[ActorNode](ctx, c, "/api/v1/actors")
-}
-
-// InspectActor is the part of the tree at path.
-func (c *Client) InspectActor(ctx context.Context, path string) (ActorNode, error) {
-	return get[ActorNode](ctx, c, "/api/v1/actor?path="+url.QueryEscape(path))
-}
-
-// RestartActor makes the actor at path start anew.
-func (c *Client) RestartActor(ctx context.Context, path string) error {
-	return c.command(ctx, "/api/v1/actor/restart", named{path})
-}
-
-// KillActor makes the actor at path fail.
-func (c *Client) KillActor(ctx context.Context, path string) error {
-	return c.command(ctx, "/api/v1/actor/kill", named{path})
-}
-
 func get[T any](ctx context.Context, c *Client, path string) (T, error) {
 	return ask[T](ctx, c, http.MethodGet, path, nil)
 }
@@ -204,7 +266,7 @@ func ask[T any](ctx context.Context, c *Client, method, path string, body any) (
 		return out, fmt.Errorf("--server %s: %w", c.server, err)
 	}
 	r.Header.Set("Content-Type", "application/json")
-	r.Header.Set("User-Agent", userAgent)
+	r.Header.Set("User-Agent", "sluice")
 	res, err := c.http.Do(r)
 	if err != nil {
 		return out, c.noAnswer(ctx, err)
@@ -244,25 +306,86 @@ func (c *Client) noAnswer(ctx context.Context, err error) error {
 	return &outage{fmt.Errorf("%w at %s (%w); is `sluice serve` running there? Choose another node with --server; for `sluice agent`, give it the path that the agent prints after \"store:\"", ErrUnreachable, c.server, err), err.Error()}
 }
 
-// err is the error that the node answered with, as far as it has a name.
-func (p Problem) err() error {
-	for _, known := range problems {
-		if p.Kind != known.kind {
-			continue
-		}
-		if known.err == ErrBadConfig && p.Faults != nil {
-			return &ConfigError{Faults: p.Faults, Why: p.Error}
-		}
-		return &remoteError{p.Error, known.err}
+// rawMax bounds an answer of [Client.Raw].
+const rawMax = 256 << 20
+
+// Raw returns the body of a GET route as it is. Only ctx limits the time that it takes.
+func (c *Client) Raw(ctx context.Context, path string) ([]byte, error) {
+	if c.list != nil {
+		return failOver(ctx, c, true, func(ctx context.Context, one *Client) ([]byte, error) { return one.Raw(ctx, path) })
 	}
-	return errors.New(p.Error)
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, c.base+path, nil)
+	if err != nil {
+		return nil, err
+	}
+	res, err := c.withTimeout(0).http.Do(r)
+	if err != nil {
+		return nil, c.noAnswer(ctx, err)
+	}
+	defer func() { _ = res.Body.Close() }()
+	body, err := io.ReadAll(http.MaxBytesReader(nil, res.Body, rawMax))
+	if err != nil {
+		return nil, &outage{fmt.Errorf("read the answer of %s: %w", c.server, err), err.Error()}
+	}
+	if res.StatusCode == http.StatusOK {
+		return body, nil
+	}
+	var p Problem
+	if err := json.Unmarshal(body, &p); err != nil || p.Error == "" {
+		return nil, fmt.Errorf("%s answered %s: %.200q", c.server, res.Status, body)
+	}
+	return nil, p.err()
 }
 
-// remoteError has the node's words and is one of the errors above.
-type remoteError struct {
-	text string
-	is   error
+// On returns a client whose requests the node or edge host of that name answers; "" is c.
+func (c *Client) On(node string) *Client {
+	if node == "" {
+		return c
+	}
+	directed, client := *c, *c.http
+	client.Transport = directing{node, cmp.Or(client.Transport, http.DefaultTransport)}
+	directed.http, directed.node = &client, cmp.Or(c.node, node)
+	return &directed
 }
 
-func (e *remoteError) Error() string { return e.text }
-func (e *remoteError) Unwrap() error { return e.is }
+type directing struct {
+	node string
+	next http.RoundTripper
+}
+
+func (d directing) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	query := r.URL.Query()
+	query.Set("node", d.node)
+	r.URL.RawQuery = query.Encode()
+	return d.next.RoundTrip(r)
+}
+
+// Backup returns the stream of a backup, which the caller closes. The client must have been
+// made with the path of the node's socket or data directory.
+func (c *Client) Backup(ctx context.Context) (io.ReadCloser, error) {
+	c, _ = c.First() // a backup is of one node
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, c.base+"/api/v1/backup", nil)
+	if err != nil {
+		return nil, err
+	}
+	r.Header.Set("Sluice-Backup-Holes", "true")
+	res, err := c.withTimeout(0).http.Do(r)
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return nil, ctx.Err()
+	case err != nil:
+		return nil, fmt.Errorf("%w at %s (%w)", ErrUnreachable, c.server, servertext.WithoutURL(err))
+	case res.StatusCode == http.StatusOK:
+		return res.Body, nil
+	}
+	defer func() { _ = res.Body.Close() }()
+	if res.StatusCode == http.StatusNotFound {
+		return nil, fmt.Errorf("the node at %s cannot be backed up while it runs: upgrade it, or stop it first", c.server)
+	}
+	var p Problem
+	if err := json.NewDecoder(io.LimitReader(res.Body, rawMax)).Decode(&p); err != nil || p.Error == "" {
+		return nil, fmt.Errorf("%s answers %s", c.server, res.Status)
+	}
+	return nil, p.err()
+}

@@ -236,17 +236,3 @@ func (m *member) ping(ctx context.Context) error {
 }
 
 func isUnavailable(err error) bool { return errors.Is(err, ErrStarting) || errors.Is(err, ErrDraining) }
-
-// whyDegraded says why the answering node should not speak for its cluster; "" if it can.
-func (s ClusterStatus) whyDegraded() string {
-	self, _ := s.Named(s.Asked)
-	switch {
-	case s.Stopping:
-		return "it is stopping"
-	case self.State == "gone":
-		return "it has been removed from the cluster"
-	case s.Controller < 0, s.NoLease:
-		return "it has no contact with a controller"
-	}
-	return s.Failed
-}

@@ -60,8 +60,8 @@ func failOver[T any](ctx context.Context, c *Client, read bool, send func(contex
 		case failure == nil, ctx.Err() != nil:
 			return out, failure
 		case isOutage && !read && connected.Load():
-			return out, &remoteError{fmt.Sprintf("no answer from %s to a change (%s); it may have taken effect, so it was not sent to another server: "+
-				"check before you repeat the command", to.server, lost.cause), ErrUnreachable}
+			return out, NewError(fmt.Sprintf("no answer from %s to a change (%s); it may have taken effect, so it was not sent to another server: "+
+				"check before you repeat the command", to.server, lost.cause), ErrUnreachable)
 		case tries > len(c.list.members):
 			return out, failure
 		case isOutage:

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -150,6 +151,15 @@ func (f *fakeServers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		f.set(name, "refuses")
 	}
 	conclude(w, status, err)
+}
+
+// conclude answers as a node does.
+func conclude(w http.ResponseWriter, v any, err error) {
+	if err != nil {
+		w.WriteHeader(HTTPStatus(err))
+		v = NewProblem(err)
+	}
+	_ = json.NewEncoder(w).Encode(v) // the client may have gone
 }
 
 func (f *fakeServers) want(t *testing.T, requests ...string) {

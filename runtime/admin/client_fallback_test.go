@@ -14,7 +14,7 @@ func TestCredentialsGoOverPlainHTTPOnlyToAnExplicitURL(t *testing.T) {
 	headers := make(chan string, 1)
 	plain := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		headers <- r.Header.Get("Authorization")
-		refuse(w, http.StatusUnauthorized, &remoteError{"log in", ErrUnauthenticated})
+		conclude(w, nil, NewError("log in", ErrUnauthenticated))
 	}))
 	defer plain.Close()
 	for server, want := range map[string]string{plain.URL: "secret", plain.Listener.Addr().String(): ""} {

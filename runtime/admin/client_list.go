@@ -88,26 +88,3 @@ func exists(path string) bool {
 	_, err := os.Stat(storedir.Follow(path))
 	return err == nil
 }
-
-// First returns a client of the first server of a list alone, and its name. It is for requests
-// about one node, which no other may answer. Without a list it returns c and "".
-func (c *Client) First() (_ *Client, server string) {
-	if c.list == nil {
-		return c, ""
-	}
-	first := c.list.members[0]
-	return c.via(first), first.server
-}
-
-// Pinned returns a client that stays with the server that c asked last, for what only that node knows.
-func (c *Client) Pinned() *Client {
-	if c.list == nil || c.pinned != nil {
-		return c
-	}
-	pinned := *c
-	pinned.pinned = c.list.current.Load()
-	return &pinned
-}
-
-// via returns a client of m alone, with the node and the timeout of c.
-func (c *Client) via(m *member) *Client { return m.On(c.node).withTimeout(c.http.Timeout) }

@@ -5,12 +5,8 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
-	"slices"
-
-	"github.com/sluicehq/sluice/internal/security/trust"
-	"github.com/sluicehq/sluice/internal/text/servertext"
+	"net/netip"
 )
 
 // Credentials are what a Client needs for a secured node.
@@ -21,31 +17,6 @@ type Credentials struct {
 	// Authorization returns the value of that header for a request. It is sent only over
 	// TLS, or to a loopback server that was named with http://.
 	Authorization func(context.Context) (string, error)
-}
-
-// NeedsCredentials is false for a client of a node's socket, whose file mode is its check.
-func (c *Client) NeedsCredentials() bool {
-	if c.list != nil {
-		return slices.ContainsFunc(c.list.members, (*member).NeedsCredentials)
-	}
-	return !c.socket
-}
-
-// LogIn has c use the credentials. Call it before the first request.
-func (c *Client) LogIn(with Credentials) {
-	if c.list != nil {
-		for _, m := range c.list.members { // each decides by its own address whether they may be sent
-			m.LogIn(with)
-		}
-		return
-	}
-	if c.socket {
-		return
-	}
-	base := trust.Transport(&http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: with.TLS})
-	c.http.Transport = loginTransport{base: base, authorization: with.Authorization, upgrade: with.TLS != nil && !c.hasScheme, noScheme: !c.hasScheme}
-	// The transport would send the credentials to wherever a redirect points.
-	c.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 }
 
 type loginTransport struct {
@@ -98,29 +69,7 @@ func (t loginTransport) send(r *http.Request, scheme string) (_ *http.Response, 
 	return res, err
 }
 
-// explainTLS says what to do about a request that failed over TLS or for want of it, or returns nil.
-func (c *Client) explainTLS(err error) error {
-	var unverified *tls.CertificateVerificationError
-	var alert *net.OpError
-	var advice string
-	switch {
-	case errors.Is(err, errCredentials):
-		return servertext.WithoutURL(err)
-	case errors.Is(err, errWithheld):
-		return &remoteError{fmt.Sprintf("%s asks for a login, and %v: use --server https://HOST:PORT with a node that has --http-tls, "+
-			"or on loopback allow clear text with --server http://127.0.0.1:PORT", c.server, errWithheld), ErrUnauthenticated}
-	case errors.Is(err, http.ErrSchemeMismatch):
-		advice = "the node has no TLS there: start it with --http-tls, or use --server http://HOST:PORT"
-	case errors.As(err, &unverified):
-		advice = "give the node's CA as ssl.truststore.location in --command-config FILE, and use a name from its certificate in --server"
-	case errors.As(err, &alert) && alert.Op == "remote error":
-		advice = "the node refused the handshake: check ssl.keystore.location in --command-config FILE"
-	default:
-		return nil
-	}
-	explained := &remoteError{fmt.Sprintf("cannot connect to %s (%v); %s", c.server, servertext.WithoutURL(err), advice), ErrUnreachable}
-	if alert != nil { // a refused login is an answer
-		return explained
-	}
-	return &outage{explained, fmt.Sprintf("%v; %s", servertext.WithoutURL(err), advice)}
+func isLoopback(host string) bool {
+	ip, err := netip.ParseAddr(host)
+	return host == "localhost" || err == nil && ip.Unmap().IsLoopback()
 }

@@ -4,28 +4,28 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/http"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/persistence"
 )
 
-// Clustered is what the API shows and changes of all nodes together. Every node
-// can be asked.
-type Clustered interface {
-	// Cluster is a snapshot of what this node knows of the others.
-	Cluster() (ClusterStatus, error)
-	// Drain has a node hand over what it leads, or takes that back. With Remove
-	// everything leaves it, and then the node itself.
-	Drain(ctx context.Context, d DrainNode) error
-	// Move puts replicas of partitions on other nodes.
-	Move(ctx context.Context, moves []Move) error
-	// Balance spreads replicas and leaders evenly; the answer is what moves.
-	Balance(ctx context.Context, dryRun bool) ([]Move, error)
-	// ScaleReplicas gives all partitions of a topic so many replicas.
-	ScaleReplicas(ctx context.Context, s ScaleReplicas) error
+// whyDegraded says why the answering node should not speak for its cluster; "" if it can.
+func (s ClusterStatus) whyDegraded() string {
+	self, _ := s.Named(s.Asked)
+	switch {
+	case s.Stopping:
+		return "it is stopping"
+	case self.State == "gone":
+		return "it has been removed from the cluster"
+	case s.Controller < 0, s.NoLease:
+		return "it has no contact with a controller"
+	}
+	return s.Failed
 }
 
 // ClusterStatus is a cluster at one moment, as one node sees it.
@@ -72,105 +72,6 @@ type ClusterStatus struct {
 	NoLease bool `json:"noLease,omitempty"`
 	// Unconfirmed is what the nodes, asked with ?confirm, hold against stopping one of them.
 	Unconfirmed []string `json:"unconfirmed,omitempty"`
-}
-
-// ClusterNode is a node of a cluster.
-type ClusterNode struct {
-	Number int32  `json:"number" broker:"id"`
-	Name   string `json:"name"`
-	Kafka  string `json:"kafka"` // HOST:PORT as clients reach it
-	Rack   string `json:"rack,omitempty"`
-	State  string `json:"state"` // alive, draining, fenced, gone
-	// Reached says that the node which answers hears of it.
-	Reached  bool `json:"reached"`
-	Leaving  bool `json:"leaving,omitempty"` // it is to be removed
-	Leaders  int  `json:"leaders"`           // partitions that it leads now
-	Replicas int  `json:"replicas"`          // those on their way to it included
-	Agents   int  `json:"agents"`            // instances of agents
-	// Pinned are those of them that hold events on its disk: they leave it last.
-	Pinned []PinnedAgent `json:"pinned,omitempty"`
-	// DiskFull is set while the node refuses records for lack of disk space.
-	DiskFull *FullDisk `json:"diskFull,omitempty"`
-	// Problems keep the node from doing its work, although it runs.
-	Problems []NodeProblem `json:"problems,omitempty"`
-	// Warnings name its data disks that are full, while the others take their records, and the streams groups that it coordinates and that are not ready.
-	Warnings []string `json:"warnings,omitempty"`
-	// ControllerOnly is set for a node that serves no clients and holds no replicas.
-	ControllerOnly bool `json:"controllerOnly,omitempty"`
-	// Fallback is set for a drained node that has restarted and leads again, because another
-	// drain has nowhere else to go.
-	Fallback bool `json:"fallback,omitempty"`
-	// UntilRestart is set for a node that is draining only until its next start, as one that stops is.
-	UntilRestart bool `json:"untilRestart,omitempty"`
-}
-
-// FullDisk is the volume of a node that refuses records.
-type FullDisk struct {
-	Dir         string `json:"dir"`
-	FreeBytes   int64  `json:"freeBytes"`
-	ResumeBytes int64  `json:"resumeBytes"` // free bytes from which records are accepted again
-	// Holds says which records the node stores: topics, channels, both or none.
-	Holds string `json:"holds,omitempty"`
-}
-
-// String says how much is free and what to do.
-func (d FullDisk) String() string {
-	return persistence.DiskStatus{Dir: d.Dir, Full: true, Free: d.FreeBytes, ResumeAt: d.ResumeBytes, Holds: d.Holds}.String()
-}
-
-// PinnedAgent is an agent that holds events on the disk of its node.
-type PinnedAgent struct {
-	Agent string `json:"agent"`
-	// Held is how many it has yet to deliver. A node that is to be removed tells
-	// that; 0: it has not.
-	Held int64 `json:"held,omitempty"`
-}
-
-func (a PinnedAgent) String() string {
-	if a.Held == 0 {
-		return "agent " + a.Agent
-	}
-	return fmt.Sprintf("agent %s (%d events)", a.Agent, a.Held)
-}
-
-// Move is a partition with where it is, and where it shall be.
-type Move struct {
-	Topic     string  `json:"topic"`
-	Partition int32   `json:"partition"`
-	From      []int32 `json:"from,omitempty" broker:"id"`
-	To        []int32 `json:"to" broker:"id"` // nil takes back a move that is under way
-}
-
-func (m Move) String() string { return fmt.Sprintf("%s-%d", m.Topic, m.Partition) }
-
-// StuckPartition is a partition for which a move, a drain or a removal waits.
-type StuckPartition struct {
-	Topic     string  `json:"topic"`
-	Partition int32   `json:"partition"`
-	Nodes     []int32 `json:"nodes" broker:"id"` // that have a replica, or are to get one
-	Reason    string  `json:"reason"`            // with the next step
-}
-
-func (p StuckPartition) String() string { return fmt.Sprintf("%s-%d", p.Topic, p.Partition) }
-
-// DrainNode names a node by its name or its number. With Abandon agents leave it
-// before they have delivered what they hold on its disk.
-type DrainNode struct {
-	Node    string `json:"node"`
-	Remove  bool   `json:"remove,omitempty"`
-	Abandon bool   `json:"abandon,omitempty"`
-	Off     bool   `json:"off,omitempty"`
-}
-
-// Throttle limits what each node sends to, and receives for, the replicas that reassignments add.
-type Throttle struct {
-	BytesPerSecond int64 `json:"bytesPerSecond"` // 0: no limit
-}
-
-// ScaleReplicas is how many replicas each partition of a topic shall have.
-type ScaleReplicas struct {
-	Topic    string `json:"topic"`
-	Replicas int    `json:"replicas"`
 }
 
 // Named finds a node by its name or its number.
@@ -239,28 +140,131 @@ func (s ClusterStatus) Problems() (list []string) {
 	return append(list, s.Unconfirmed...)
 }
 
-func (s *Server) cluster(w http.ResponseWriter, r *http.Request) {
-	c, err := s.node.Cluster.Cluster()
-	if err == nil && r.URL.Query().Has("confirm") && len(c.Nodes) > 1 && len(c.StopBlockers()) == 0 {
-		c.Unconfirmed = unconfirmed(r.Context(), s.node.Peers, c.Epoch)
+// StopBlockers are those of the Problems that must clear before the next node of a rolling
+// restart stops. Trouble of links, the tier, agents and compaction is not among them.
+func (s ClusterStatus) StopBlockers() []string {
+	s.Nodes = slices.Clone(s.Nodes)
+	for i, n := range s.Nodes {
+		s.Nodes[i].Problems = slices.DeleteFunc(slices.Clone(n.Problems), func(p NodeProblem) bool { return !p.delaysStop() })
 	}
-	if withheld := s.withheld.Load(); withheld != nil && fromEarlierClient(r) {
-		withheld.explain(&c, time.Now())
-	}
-	conclude(w, c, err)
+	return s.Problems()
 }
 
-// balancing is the request to spread everything evenly.
-type balancing struct {
-	DryRun bool `json:"dryRun,omitempty"`
+// Warnings name what an operator has ordered and may have forgotten: a rehearsal, and drains.
+// They also name the partitions without a third voter, the data disks that are full, recent losses, and the streams groups that are not ready.
+func (s ClusterStatus) Warnings() (list []string) {
+	if s.Fence.Set() && !s.Fence.RefusesWrites() {
+		list = append(list, s.Fence.String())
+	}
+	if n := len(s.NoThirdVoter); n > 0 {
+		list = append(list, fmt.Sprintf("%s only two replicas, and would stop with either node (%s): a third voter needs a third node that can take replicas, and this version on every node",
+			plural.Irregular(n, "partition has", "partitions have"), plural.Some(s.NoThirdVoter, 5)))
+	}
+	for _, n := range s.Nodes {
+		if n.State == "draining" && n.Reached && !n.Leaving && !n.UntilRestart {
+			list = append(list, n.DrainWarning())
+		}
+		for _, warning := range n.Warnings {
+			list = append(list, fmt.Sprintf("on node %s, %s", n.Name, warning))
+		}
+	}
+	return list
 }
 
-func (s *Server) clusterBalance(ctx context.Context, b balancing) ([]Move, error) {
-	moves, err := s.node.Cluster.Balance(ctx, b.DryRun)
-	if moves == nil {
-		moves = []Move{}
+// ClusterNode is a node of a cluster.
+type ClusterNode struct {
+	Number int32  `json:"number" broker:"id"`
+	Name   string `json:"name"`
+	Kafka  string `json:"kafka"` // HOST:PORT as clients reach it
+	Rack   string `json:"rack,omitempty"`
+	State  string `json:"state"` // alive, draining, fenced, gone
+	// Reached says that the node which answers hears of it.
+	Reached  bool `json:"reached"`
+	Leaving  bool `json:"leaving,omitempty"` // it is to be removed
+	Leaders  int  `json:"leaders"`           // partitions that it leads now
+	Replicas int  `json:"replicas"`          // those on their way to it included
+	Agents   int  `json:"agents"`            // instances of agents
+	// Pinned are those of them that hold events on its disk: they leave it last.
+	Pinned []PinnedAgent `json:"pinned,omitempty"`
+	// DiskFull is set while the node refuses records for lack of disk space.
+	DiskFull *FullDisk `json:"diskFull,omitempty"`
+	// Problems keep the node from doing its work, although it runs.
+	Problems []NodeProblem `json:"problems,omitempty"`
+	// Warnings name its data disks that are full, while the others take their records, and the streams groups that it coordinates and that are not ready.
+	Warnings []string `json:"warnings,omitempty"`
+	// ControllerOnly is set for a node that serves no clients and holds no replicas.
+	ControllerOnly bool `json:"controllerOnly,omitempty"`
+	// Fallback is set for a drained node that has restarted and leads again, because another
+	// drain has nowhere else to go.
+	Fallback bool `json:"fallback,omitempty"`
+	// UntilRestart is set for a node that is draining only until its next start, as one that stops is.
+	UntilRestart bool `json:"untilRestart,omitempty"`
+}
+
+// DrainWarning says that n is drained, and how to end that.
+func (n ClusterNode) DrainWarning() string {
+	state := "drained"
+	if n.Fallback {
+		state = "drained, but leads as a fallback"
 	}
-	return moves, err
+	return fmt.Sprintf("node %s is %s; to end the drain: sluice cluster drain %[1]s --off", n.Name, state)
+}
+
+// FullDisk is the volume of a node that refuses records.
+type FullDisk struct {
+	Dir         string `json:"dir"`
+	FreeBytes   int64  `json:"freeBytes"`
+	ResumeBytes int64  `json:"resumeBytes"` // free bytes from which records are accepted again
+	// Holds says which records the node stores: topics, channels, both or none.
+	Holds string `json:"holds,omitempty"`
+}
+
+// String says how much is free and what to do.
+func (d FullDisk) String() string {
+	return persistence.DiskStatus{Dir: d.Dir, Full: true, Free: d.FreeBytes, ResumeAt: d.ResumeBytes, Holds: d.Holds}.String()
+}
+
+// PinnedAgent is an agent that holds events on the disk of its node.
+type PinnedAgent struct {
+	Agent string `json:"agent"`
+	// Held is how many it has yet to deliver. A node that is to be removed tells
+	// that; 0: it has not.
+	Held int64 `json:"held,omitempty"`
+}
+
+func (a PinnedAgent) String() string {
+	if a.Held == 0 {
+		return "agent " + a.Agent
+	}
+	return fmt.Sprintf("agent %s (%d events)", a.Agent, a.Held)
+}
+
+// StuckPartition is a partition for which a move, a drain or a removal waits.
+type StuckPartition struct {
+	Topic     string  `json:"topic"`
+	Partition int32   `json:"partition"`
+	Nodes     []int32 `json:"nodes" broker:"id"` // that have a replica, or are to get one
+	Reason    string  `json:"reason"`            // with the next step
+}
+
+func (p StuckPartition) String() string { return fmt.Sprintf("%s-%d", p.Topic, p.Partition) }
+
+type (
+	// Generation is a stretch of a cluster's history without a restore, failover or forced recovery.
+	Generation = lineage.Generation
+	// Fence keeps a cluster from acting as the current one.
+	Fence = lineage.Fence
+)
+
+// servingActors are the roots of the actors that clients and replicas depend on. Without the
+// watchdog nobody would know how the others are.
+var servingActors = []string{"broker", "schema-registry", "watchdog"}
+
+// delaysStop says that p makes it unsafe to stop another node. It goes by the actor's path, which
+// nodes of earlier releases report too: a rolling upgrade asks them.
+func (p NodeProblem) delaysStop() bool {
+	root, _, _ := strings.Cut(p.Actor, "/")
+	return p.Blocks || !p.Background && (p.Actor == "" || slices.Contains(servingActors, root))
 }
 
 // Cluster is what the node knows of all nodes.
@@ -268,29 +272,9 @@ func (c *Client) Cluster(ctx context.Context) (ClusterStatus, error) {
 	return get[ClusterStatus](ctx, c, "/api/v1/cluster")
 }
 
-// Drain has a node hand over what it leads; see DrainNode.
-func (c *Client) Drain(ctx context.Context, d DrainNode) error {
-	return c.command(ctx, "/api/v1/cluster/drain", d)
-}
-
-// Move puts replicas of partitions on other nodes.
-func (c *Client) Move(ctx context.Context, moves []Move) error {
-	return c.command(ctx, "/api/v1/cluster/move", moves)
-}
-
-// Balance spreads replicas and leaders evenly; the answer is what moves.
-func (c *Client) Balance(ctx context.Context, dryRun bool) ([]Move, error) {
-	return post[[]Move](ctx, c, "/api/v1/cluster/balance", balancing{dryRun})
-}
-
-// ScaleReplicas gives all partitions of a topic so many replicas.
-func (c *Client) ScaleReplicas(ctx context.Context, q ScaleReplicas) error {
-	return c.command(ctx, "/api/v1/scale/replicas", q)
-}
-
-// Throttle sets the rate of all reassignments, also of those under way.
-func (c *Client) Throttle(ctx context.Context, t Throttle) error {
-	return c.command(ctx, "/api/v1/cluster/throttle", t)
+// ConfirmedCluster is Cluster with Unconfirmed filled in. A node of an earlier release leaves that empty.
+func (c *Client) ConfirmedCluster(ctx context.Context) (ClusterStatus, error) {
+	return get[ClusterStatus](ctx, c, "/api/v1/cluster?confirm")
 }
 
 // AwaitCluster calls see with what the node knows of all nodes, again and again,
@@ -306,4 +290,23 @@ func (c *Client) AwaitCluster(ctx context.Context, see func(ClusterStatus) (done
 		last = err
 	}
 	return cmp.Or(last, ctx.Err())
+}
+
+// Inventory lists the state of the node's cluster.
+func (c *Client) Inventory(ctx context.Context) (Inventory, error) {
+	return get[Inventory](ctx, c, "/api/v1/cluster/inventory")
+}
+
+// Inventory is all that copies of a cluster carry, apart from records.
+type Inventory struct {
+	Lineage lineage.Lineage `json:"lineage"`
+	Fence   lineage.Fence   `json:"fence,omitzero"`
+	Items   []InventoryItem `json:"items"`
+}
+
+// InventoryItem is one entry. Two clusters have the same Digest if they have the same value.
+type InventoryItem struct {
+	Kind   string `json:"kind"`
+	Name   string `json:"name"`
+	Digest string `json:"digest"`
 }

@@ -2,28 +2,37 @@ package admin
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"net/http"
-	"strings"
-	"time"
 
-	"github.com/sluicehq/sluice/actors/broker"
-	"github.com/sluicehq/sluice/persistence"
-	"github.com/sluicehq/sluice/runtime/deploy"
-	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
-	"github.com/sluicehq/sluice/runtime/internal/security/httpauth"
+	"github.com/sluicehq/sluice/runtime/internal/tier/tierapi"
 )
 
+// The values of Disk.State.
 const (
-	disksPath       = "/api/v1/disks"
-	localDisksPath  = disksPath + "?local=true"
-	drainDiskPath   = "/api/v1/disk/drain"
-	removeDiskPath  = "/api/v1/disk/remove"
-	replaceDiskPath = "/api/v1/disk/replace"
-	// disksTimeout is how long a list waits for another node.
-	disksTimeout = 5 * time.Second
+	DiskOK       = "ok"
+	DiskFull     = "full"
+	DiskSlow     = "slow"
+	DiskOffline  = "offline"
+	DiskReadOnly = "read-only"
 )
+
+// Disk is one directory of a node.
+type Disk struct {
+	Node   string `json:"node"`
+	Dir    string `json:"dir"`
+	Main   bool   `json:"main"`
+	State  string `json:"state"`
+	Reason string `json:"reason,omitempty"`
+
+	SizeBytes int64 `json:"sizeBytes"` // of the volume; 0 if unknown
+	FreeBytes int64 `json:"freeBytes"`
+	UsedBytes int64 `json:"usedBytes"` // by replicas
+	Replicas  int   `json:"replicas"`
+
+	Cordoned bool `json:"cordoned"`
+	Draining bool `json:"draining"`
+	// DrainBlocked says why the drain cannot finish now.
+	DrainBlocked string `json:"drainBlocked,omitempty"`
+}
 
 // DiskList has the disks of each node, its main disk first.
 type DiskList struct {
@@ -48,102 +57,55 @@ type ReplaceDisk struct {
 	Dir string `json:"dir"`
 }
 
-// diskAPI has the handlers for disks.
-type diskAPI struct{ node Parts }
-
-func (a diskAPI) routes() []route {
-	return []route{
-		{"GET " + disksPath, httpauth.Reader, toDescribeDisks, a.list},
-		{"POST " + drainDiskPath, httpauth.Admin, toAlterDisks, command(a.drain)},
-		{"POST " + removeDiskPath, httpauth.Admin, toAlterDisks, command(a.remove)},
-		{"POST " + replaceDiskPath, httpauth.Admin, toAlterDisks, command(a.replace)},
-	}
-}
-
-func (a diskAPI) list(w http.ResponseWriter, r *http.Request) {
-	if r.URL.Query().Get("local") == "true" {
-		conclude(w, DiskList{Disks: a.local()}, nil)
-		return
-	}
-	list := DiskList{Disks: []Disk{}, Unanswered: map[string]string{}}
-	request := peerhttp.Request{Caller: peerhttp.AsNode, Path: localDisksPath}
-	for _, reply := range peerhttp.AskAll[DiskList](r.Context(), a.node.Peers, disksTimeout, request) {
-		disks, err := reply.Value.Disks, reply.Err
-		if refusal, ok := errors.AsType[*peerhttp.StatusError](err); ok && refusal.Status == http.StatusNotFound {
-			disks, err = a.ofOlderRelease(r.Context(), reply.Node)
-		}
-		if err != nil {
-			list.Unanswered[reply.Node.Name] = err.Error()
-			continue
-		}
-		list.Disks = append(list.Disks, disks...)
-	}
-	conclude(w, list, nil)
-}
-
-func (a diskAPI) local() []Disk {
-	status := a.node.Reporter.BriefStatus()
-	if b := a.node.Broker(); b != nil {
-		return disksOf(status.Node, b.LogDirs.Describe(nil))
-	}
-	disk := onlyDiskOf(status)
-	disk.SizeBytes = a.node.Reporter.Details().VolumeBytes
-	return []Disk{disk}
-}
-
-func (a diskAPI) ofOlderRelease(ctx context.Context, node peerhttp.Member) ([]Disk, error) {
-	request := peerhttp.Request{Caller: peerhttp.AsNode, Path: "/api/v1/status"}
-	reply := peerhttp.AskEach[Status](ctx, a.node.Peers, []peerhttp.Member{node}, disksTimeout, request)[0]
-	return []Disk{onlyDiskOf(reply.Value)}, reply.Err
-}
-
-func (a diskAPI) drain(_ context.Context, q DrainDisk) error {
-	return a.change(func(dirs *broker.LogDirs) error { return dirs.Drain(q.Dir, !q.Undo) })
-}
-
-func (a diskAPI) remove(_ context.Context, q RemoveDisk) error {
-	return a.change(func(dirs *broker.LogDirs) error { return dirs.Remove(q.Dir) })
-}
-
-func (a diskAPI) replace(_ context.Context, q ReplaceDisk) error {
-	return a.change(func(dirs *broker.LogDirs) error { return dirs.Replace(q.Dir) })
-}
-
-func (a diskAPI) change(do func(*broker.LogDirs) error) error {
-	b := a.node.Broker()
-	if b == nil {
-		return fmt.Errorf("%w: this node serves no topics, or is still starting", ErrNotFound)
-	}
-	switch err := do(b.LogDirs); {
-	case errors.Is(err, persistence.ErrUnknownDisk):
-		return &remoteError{fmt.Sprintf("%v; it has %s", err, strings.Join(b.LogDirs.Paths(), ", ")), ErrNotFound}
-	case err != nil:
-		return &remoteError{err.Error(), deploy.ErrConflict}
-	}
-	return nil
-}
-
 // Disks lists the disks of all nodes.
 func (c *Client) Disks(ctx context.Context) (DiskList, error) {
-	return get[DiskList](ctx, c, disksPath)
+	return get[DiskList](ctx, c, "/api/v1/disks")
 }
 
 // LocalDisks lists the disks of the node alone.
 func (c *Client) LocalDisks(ctx context.Context) (DiskList, error) {
-	return get[DiskList](ctx, c, localDisksPath)
+	return get[DiskList](ctx, c, "/api/v1/disks?local=true")
 }
 
 // DrainDisk starts or ends a drain. The disk is empty when its Disk.Replicas is 0.
 func (c *Client) DrainDisk(ctx context.Context, q DrainDisk) error {
-	return c.command(ctx, drainDiskPath, q)
+	return c.command(ctx, "/api/v1/disk/drain", q)
 }
 
 // RemoveDisk has the node forget an empty data disk.
 func (c *Client) RemoveDisk(ctx context.Context, q RemoveDisk) error {
-	return c.command(ctx, removeDiskPath, q)
+	return c.command(ctx, "/api/v1/disk/remove", q)
 }
 
 // ReplaceDisk has the node take a new disk, from its next start on, at the path of an offline one.
 func (c *Client) ReplaceDisk(ctx context.Context, q ReplaceDisk) error {
-	return c.command(ctx, replaceDiskPath, q)
+	return c.command(ctx, "/api/v1/disk/replace", q)
+}
+
+type (
+	// TierStatus is the state of a node's tiered storage.
+	TierStatus = tierapi.TierStatus
+	// TierRestore asks for a restore from the tier.
+	TierRestore = tierapi.TierRestore
+	// TierRestored answers TierRestore.
+	TierRestored = tierapi.TierRestored
+	// TierTakeOver asks a restored cluster to own what it has inherited.
+	TierTakeOver = tierapi.TierTakeOver
+	// TierTakenOver answers TierTakeOver.
+	TierTakenOver = tierapi.TierTakenOver
+)
+
+// Tier returns the state of the node's tiered storage.
+func (c *Client) Tier(ctx context.Context) (TierStatus, error) {
+	return get[TierStatus](ctx, c, "/api/v1/tier")
+}
+
+// RestoreFromTier restores topics into the node's cluster, for as long as that takes.
+func (c *Client) RestoreFromTier(ctx context.Context, q TierRestore) (TierRestored, error) {
+	return post[TierRestored](ctx, c.withTimeout(0), "/api/v1/tier/restore", q)
+}
+
+// TakeOverTier lets a restored cluster delete the files that it has inherited.
+func (c *Client) TakeOverTier(ctx context.Context, q TierTakeOver) (TierTakenOver, error) {
+	return post[TierTakenOver](ctx, c.withTimeout(0), "/api/v1/tier/take-over", q)
 }

@@ -1,18 +1,9 @@
 package admin
 
 import (
-	"errors"
-	"fmt"
-	"math"
-	"net/http"
 	"net/url"
-	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/sluicehq/sluice/runtime/admin/internal/paging"
 	"github.com/sluicehq/sluice/runtime/internal/dlq"
-	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
 
 // The types of the routes below /api/v1/dlq.
@@ -44,142 +35,14 @@ type DeadLetterQueues struct {
 	Unreachable map[string]string `json:"unreachable,omitempty"`
 }
 
-const (
-	dlqPath = "/api/v1/dlq"
-	// dlqGatherTimeout is how long the list of queues waits for a node.
-	dlqGatherTimeout = 3 * time.Second
-)
-
-// withDeadLetters answers a request with what fn does with the node's dead letters.
-func (s *Server) withDeadLetters(w http.ResponseWriter, fn func(*dlq.Service) (any, error)) {
-	service := s.node.DeadLetters()
-	if service == nil {
-		conclude(w, nil, fmt.Errorf("%w: this node keeps no dead letters", ErrNotFound))
-		return
-	}
-	v, err := fn(service)
-	switch {
-	case errors.Is(err, dlq.ErrNotFound):
-		conclude(w, nil, &remoteError{err.Error(), ErrNotFound})
-	case errors.Is(err, dlq.ErrInvalid):
-		refuse(w, http.StatusBadRequest, err)
-	default:
-		concludeKafka(w, v, err)
-	}
-}
-
-func (s *Server) dlqQueues(w http.ResponseWriter, r *http.Request) {
-	s.withDeadLetters(w, func(d *dlq.Service) (any, error) {
-		if r.URL.Query().Has("node") || callerOf(w).Via != "" {
-			return DeadLetterQueues{Queues: d.Queues()}, nil
-		}
-		all := DeadLetterQueues{Queues: []DeadLetterQueue{}, Unreachable: map[string]string{}}
-		request := peerhttp.Request{Caller: peerhttp.AsNode, Path: dlqPath + "?node="}
-		for _, reply := range peerhttp.AskAll[DeadLetterQueues](r.Context(), s.node.Peers, dlqGatherTimeout, request) {
-			all.Queues = append(all.Queues, reply.Value.Queues...)
-			if reply.Err != nil {
-				all.Unreachable[reply.Node.Name] = reply.Err.Error()
-			}
-		}
-		s.fleet().addHostQueues(r.Context(), &all)
-		return all, nil
-	})
-}
-
-// dlqCount reads an optional number of a query.
-func dlqCount(query url.Values, name string) (int, error) {
-	n, err := paging.Number(query, name, 0, 0, math.MaxInt32)
-	if err != nil {
-		return 0, fmt.Errorf("%w: %w", dlq.ErrInvalid, err)
-	}
-	return n, nil
-}
-
-func asksUnredacted(query url.Values) bool { return query.Get("unredacted") == "true" }
-
-// auditReading records which letters a request reads, and whether it asks for unmasked events.
-func auditReading(w http.ResponseWriter, query url.Values, letters DeadLetterSelection) (unredacted bool) {
-	unredacted = asksUnredacted(query)
-	auditAs(w, struct {
-		DeadLetterSelection
-		Unredacted bool `json:"unredacted,omitempty"`
-	}{letters, unredacted})
-	return unredacted
-}
-
-func (s *Server) dlqLetters(w http.ResponseWriter, r *http.Request) {
-	s.withDeadLetters(w, func(d *dlq.Service) (any, error) {
-		query := r.URL.Query()
-		selection := DeadLetterSelection{Queue: query.Get("queue"), Code: query.Get("code"), Where: query.Get("where")}
-		unredacted := auditReading(w, query, DeadLetterSelection{Queue: selection.Queue})
-		limit, badLimit := dlqCount(query, "limit")
-		maxBody, badMax := dlqCount(query, "maxBody")
-		if err := errors.Join(badLimit, badMax); err != nil {
-			return nil, err
-		}
-		return d.Letters(r.Context(), DeadLetterQuery{DeadLetterSelection: selection, Cursor: query.Get("cursor"), Limit: limit, MaxBody: maxBody, Unredacted: unredacted})
-	})
-}
-
-func (s *Server) dlqLetter(w http.ResponseWriter, r *http.Request) {
-	s.withDeadLetters(w, func(d *dlq.Service) (any, error) {
-		query := r.URL.Query()
-		unredacted := auditReading(w, query, DeadLetterSelection{Queue: query.Get("queue"), IDs: []string{query.Get("id")}})
-		maxBody, err := dlqCount(query, "maxBody")
-		if err != nil {
-			return nil, err
-		}
-		return d.Letter(r.Context(), query.Get("queue"), query.Get("id"), maxBody, unredacted)
-	})
-}
-
-func (s *Server) dlqEdit(w http.ResponseWriter, r *http.Request) {
-	var edit DeadLetterEdit
-	if read(w, r, &edit) {
-		auditAs(w, DeadLetterSelection{Queue: edit.Queue, IDs: []string{edit.ID}}) // not the event
-		s.withDeadLetters(w, func(d *dlq.Service) (any, error) { return d.Edit(r.Context(), edit) })
-	}
-}
-
-func (s *Server) dlqRedrive(w http.ResponseWriter, r *http.Request) {
-	var request DeadLetterRedrive
-	if read(w, r, &request) {
-		dial := func(opts ...kgo.Opt) (*kgo.Client, error) {
-			if s.o.EdgeHost != nil && s.o.Kafka == nil {
-				return nil, fmt.Errorf("%w: an edge host redrives only into its channels; deploy a sink that takes the events, and leave out --topic", dlq.ErrInvalid)
-			}
-			return s.o.Kafka.ForCaller(callerOf(w), opts...)
-		}
-		s.withDeadLetters(w, func(d *dlq.Service) (any, error) { return d.Redrive(r.Context(), request, dial, s.node.Peers) })
-	}
-}
-
-func (s *Server) dlqForPeer(w http.ResponseWriter, r *http.Request) {
-	var q dlq.PeerRequest
-	if read(w, r, &q) {
-		s.withDeadLetters(w, func(d *dlq.Service) (any, error) { return d.ServePeer(r.Context(), q) })
-	}
-}
-
-func (s *Server) dlqPurge(w http.ResponseWriter, r *http.Request) {
-	var request DeadLetterPurge
-	if read(w, r, &request) {
-		s.withDeadLetters(w, func(d *dlq.Service) (any, error) { return d.Purge(request) })
-	}
-}
-
-func (s *Server) dlqJob(w http.ResponseWriter, r *http.Request) {
-	s.withDeadLetters(w, func(d *dlq.Service) (any, error) { return d.Job(r.URL.Query().Get("id")) })
-}
-
-// deadLetterCancel names the job to stop.
-type deadLetterCancel struct {
+// DeadLetterCancel names the job to stop.
+type DeadLetterCancel struct {
 	ID string `json:"id"`
 }
 
-func (s *Server) dlqCancel(w http.ResponseWriter, r *http.Request) {
-	var job deadLetterCancel
-	if read(w, r, &job) {
-		s.withDeadLetters(w, func(d *dlq.Service) (any, error) { return d.Cancel(job.ID) })
+func dlqURL(route, node string, query url.Values) string {
+	if node != "" {
+		query.Set("node", node)
 	}
+	return "/api/v1/dlq" + route + "?" + query.Encode()
 }

@@ -1,29 +1,15 @@
 package admin
 
 import (
+	"cmp"
+	"context"
 	"fmt"
-	"io"
-	"net/http"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
-	"github.com/sluicehq/sluice/runtime/internal/security/httpauth"
 )
-
-func needsRestart(problems []NodeProblem) bool {
-	return slices.ContainsFunc(problems, func(p NodeProblem) bool { return p.NeedsRestart })
-}
-
-// livez fails only if a restart would help.
-func (s *Server) livez(w http.ResponseWriter, _ *http.Request) {
-	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	if needsRestart(s.node.Problems()) {
-		w.WriteHeader(http.StatusServiceUnavailable)
-		io.WriteString(w, "needs a restart; see /readyz?verbose\n")
-		return
-	}
-	io.WriteString(w, "ok\n")
-}
 
 // Readiness is the answer of /readyz?verbose.
 type Readiness struct {
@@ -39,10 +25,200 @@ func (r Readiness) Healthy() bool {
 	return r.Ready && !slices.ContainsFunc(r.Reasons, func(why Reason) bool { return why.Unhealthy })
 }
 
+// Reason is why a part is not as it should be.
+type Reason struct {
+	Part   string      `json:"part"`
+	State  agent.State `json:"state"`
+	Reason string      `json:"reason"`
+	Since  time.Time   `json:"since,omitzero"`
+	// Blocks is true when the node is not ready for it.
+	Blocks bool `json:"blocks"`
+	// Unhealthy is true for a NodeProblem: work does not get done, even if the node is ready.
+	Unhealthy bool `json:"unhealthy,omitempty"`
+}
+
 // PartState is how a part of the node is, by the name that it has in a Reason.
 type PartState struct {
 	Part  string      `json:"part"`
 	State agent.State `json:"state"`
+}
+
+// NodeProblem is something that keeps a running node from doing its work.
+type NodeProblem struct {
+	// Cause is slow_disk, slow_data_disk, offline_disk, actor_down, actor_crash_loop, stalled, damaged_replica, damaged_store, cluster_fenced, broken_link or other_cluster.
+	Cause string `json:"cause"`
+	Text  string `json:"text"`
+	// Blocks is true when the node is not ready for it.
+	Blocks bool `json:"blocks"`
+	// Actor is the path of the actor that has the problem, and Subject what its stalled work is for, such as link/east.
+	Actor   string `json:"actor,omitempty"`
+	Subject string `json:"subject,omitempty"`
+	// Background is true for a broker's stalled work that no client or replica waits for, such as compaction, and for an offline disk.
+	Background bool `json:"background,omitempty"`
+	// NeedsRestart is true if a restart of the node would help. It fails /livez.
+	NeedsRestart bool `json:"needsRestart,omitempty"`
+}
+
+func (p NodeProblem) reason() Reason {
+	part := cmp.Or(p.Subject, p.Actor)
+	if part == "" || strings.HasPrefix(part, "broker/") {
+		part = "broker"
+	}
+	return Reason{Part: part, State: agent.Backoff, Reason: p.Text, Blocks: p.Blocks, Unhealthy: true}
+}
+
+func (p NodeProblem) ofAgent() bool { return strings.HasPrefix(p.Actor, "agent/") }
+
+// CauseFenced is the cause of the NodeProblem that each node of a fenced cluster has.
+const CauseFenced = "cluster_fenced"
+
+// Ready says whether the node does all it was asked to.
+func (s Status) Ready() bool {
+	return !slices.ContainsFunc(s.Reasons(), func(r Reason) bool { return r.Blocks })
+}
+
+// Reasons are everything that is not as it should be, blocking or not: parts
+// that do not run or wait for something, full channels, refused reloads.
+func (s Status) Reasons() []Reason {
+	var out []Reason
+	if s.Draining {
+		out = append(out, Reason{Part: "node", State: agent.Stopping, Reason: "stopping", Blocks: true})
+	}
+	if s.Waiting != "" && !s.Draining {
+		out = append(out, Reason{Part: "node", State: agent.Starting, Reason: s.Waiting, Since: s.Started, Blocks: true})
+	}
+	if s.Fenced != "" && !s.Draining {
+		out = append(out, Reason{Part: "node", State: agent.Backoff, Reason: s.Fenced, Blocks: true})
+	}
+	out = s.appendNodeProblems(out)
+	if !s.Store.Writable {
+		out = append(out, Reason{Part: "store", State: agent.Failed, Reason: s.Store.Reason, Blocks: true})
+	}
+	if s.Insecure {
+		out = append(out, Reason{Part: "node", State: agent.Running, Reason: "started with --insecure-public or KAFKA_* variables: listeners without authentication may be open to other machines"})
+	}
+	if s.Audit != nil && s.Audit.Failure != "" {
+		out = append(out, Reason{Part: "node", State: agent.Running, Reason: "cannot write the audit log: " + s.Audit.Failure})
+	}
+	out = append(out, s.Warnings...)
+	for _, d := range s.Store.InDoubt {
+		out = append(out, Reason{Part: "store", State: agent.Running, Reason: "records may be lost: " + d})
+	}
+	for _, d := range s.Deployed {
+		switch {
+		case d.Down:
+			out = append(out, Reason{Part: "topology/" + d.Name, State: agent.Failed,
+				Reason: "not running: " + d.ReloadError, Since: d.ReloadFailed, Blocks: true})
+		case d.ReloadError != "":
+			out = append(out, Reason{Part: "topology/" + d.Name, State: agent.Running,
+				Reason: "reload rejected, the previous version is still running: " + d.ReloadError, Since: d.ReloadFailed})
+		}
+	}
+	if s.Kafka != nil && s.Kafka.Starting > 0 {
+		// A node that has led all it had once is ready: topics come and go.
+		out = append(out, Reason{Part: "broker", State: agent.Starting, Blocks: !s.Kafka.Led,
+			Reason: fmt.Sprintf("%d partitions have no leader yet", s.Kafka.Starting)})
+	}
+	if s.Kafka != nil {
+		out = append(out, s.Kafka.MissingACLs...)
+	}
+	for _, a := range s.Agents {
+		at := "agent/" + a.Name
+		if Blocking(a.State) {
+			out = append(out, Reason{Part: at, State: a.State, Reason: "the agent is " + string(a.State), Blocks: true})
+		}
+		EachPart(a, func(category string, p agent.Part) {
+			if r, ok := reasonOf(at+"/"+category+"/"+p.Name, p); ok {
+				r.Blocks = r.Blocks && !(category == "sink" && replaced(a, p.Name))
+				out = append(out, r)
+			}
+		})
+		for _, c := range a.Channels {
+			if c.Capacity > 0 && c.Size >= c.Capacity {
+				out = append(out, Reason{Part: at + "/channel/" + c.Name, State: c.State,
+					Reason: fmt.Sprintf("full: %d of %d events", c.Size, c.Capacity), Since: c.Since})
+			}
+		}
+		if a.Ledger.Unaccounted != 0 {
+			out = append(out, Reason{Part: at, State: a.State,
+				Reason: fmt.Sprintf("the ledger does not balance: %d events unaccounted for", a.Ledger.Unaccounted)})
+		}
+	}
+	return s.appendAgentProblems(out)
+}
+
+// appendNodeProblems adds the problems that are not of an agent to reasons.
+func (s Status) appendNodeProblems(reasons []Reason) []Reason {
+	if s.Failed != "" {
+		reasons = append(reasons, Reason{Part: "broker", State: agent.Failed, Reason: s.Failed, Blocks: true, Unhealthy: true})
+	}
+	for _, p := range s.Problems {
+		if !p.ofAgent() && p.Text != s.Failed {
+			reasons = append(reasons, p.reason())
+		}
+	}
+	return reasons
+}
+
+// appendAgentProblems adds the others. A component that is down has a reason already.
+func (s Status) appendAgentProblems(reasons []Reason) []Reason {
+	for _, p := range s.Problems {
+		if !p.ofAgent() {
+			continue
+		}
+		if i := slices.IndexFunc(reasons, func(r Reason) bool { return r.Part == p.Actor }); i >= 0 && p.Cause == "actor_down" {
+			reasons[i].Unhealthy = true
+		} else {
+			reasons = append(reasons, p.reason())
+		}
+	}
+	return reasons
+}
+
+// replaced says that another sink of the same group does the work of the one
+// called name.
+func replaced(a agent.Status, name string) bool {
+	at := slices.IndexFunc(a.Sinks, func(k agent.SinkStatus) bool { return k.Name == name })
+	group := a.Sinks[at].Group
+	return group != "" && slices.ContainsFunc(a.Sinks, func(k agent.SinkStatus) bool {
+		return k.Group == group && !Blocking(k.State)
+	})
+}
+
+func reasonOf(path string, p agent.Part) (Reason, bool) {
+	why := p.Reason
+	if Blocking(p.State) && why == "" {
+		why = p.Failure
+	}
+	if Blocking(p.State) && why == "" {
+		why = "not running"
+	}
+	if why == "" {
+		return Reason{}, false
+	}
+	return Reason{Part: path, State: p.State, Reason: why, Since: p.Since, Blocks: Blocking(p.State)}, true
+}
+
+// Blocking reports whether a component in this state keeps its node from being ready.
+func Blocking(s agent.State) bool {
+	switch s {
+	case agent.Running, agent.Done, agent.Stopped:
+		return false
+	}
+	return true
+}
+
+// EachPart calls fn for the sources, channels and sinks of a, in this order.
+func EachPart(a agent.Status, fn func(category string, p agent.Part)) {
+	for _, s := range a.Sources {
+		fn("source", s.Part)
+	}
+	for _, c := range a.Channels {
+		fn("channel", c.Part)
+	}
+	for _, k := range a.Sinks {
+		fn("sink", k.Part)
+	}
 }
 
 // Parts are the states of the node, its store, its broker, and of every agent
@@ -64,39 +240,14 @@ func (s Status) Parts() []PartState {
 	for _, a := range s.Agents {
 		at := "agent/" + a.Name
 		list = append(list, PartState{at, a.State})
-		eachPart(a, func(category string, p agent.Part) {
+		EachPart(a, func(category string, p agent.Part) {
 			list = append(list, PartState{at + "/" + category + "/" + p.Name, p.State})
 		})
 	}
 	return list
 }
 
-// readyz says whether everything deployed runs; with ?verbose, what does not.
-func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
-	st := s.snapshot()
-	code := http.StatusOK
-	if !st.Ready() {
-		code = http.StatusServiceUnavailable
-	}
-	if r.URL.Query().Has("verbose") {
-		reasons, parts := st.Reasons(), st.Parts()
-		if callerOf(w).Role < httpauth.Reader { // they name agents, files and servers
-			reasons, parts = nil, []PartState{}
-			if unready, unhealthy := code != http.StatusOK, len(st.Problems) > 0; unready || unhealthy {
-				reasons = []Reason{{Part: "node", State: agent.Starting, Reason: "log in with the reader role to see why", Blocks: unready, Unhealthy: unhealthy}}
-			}
-		}
-		if reasons == nil {
-			reasons = []Reason{}
-		}
-		answer(w, code, Readiness{Ready: code == http.StatusOK, Reasons: reasons, Parts: parts, NeedsRestart: needsRestart(st.Problems)})
-		return
-	}
-	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	w.WriteHeader(code)
-	if code == http.StatusOK {
-		io.WriteString(w, "ok\n")
-		return
-	}
-	fmt.Fprintln(w, "not ready; see /readyz?verbose")
+// Ready is the node's readiness with its reasons.
+func (c *Client) Ready(ctx context.Context) (Readiness, error) {
+	return get[Readiness](ctx, c, "/readyz?verbose")
 }

@@ -1,131 +1,29 @@
 package admin
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"io"
-	"net/http"
 	"net/url"
-	"strings"
-
-	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
-	"github.com/sluicehq/sluice/runtime/internal/link"
-	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
-	"github.com/sluicehq/sluice/runtime/internal/security/httpauth"
 )
-
-const linkPath = "/api/v1/link"
-
-// linkAPI serves cluster links.
-type linkAPI struct{ s *Server }
-
-func (l linkAPI) routes() []route {
-	routes := []route{
-		{"GET " + linkPath + "s", httpauth.Reader, monitoring, l.atCoordinator(l.list)},
-		{"GET " + linkPath, httpauth.Reader, monitoring, l.atCoordinator(l.status)},
-	}
-	for _, op := range link.Operations {
-		routes = append(routes, route{"POST " + linkPath + "/" + op.Name, httpauth.Admin, linkNeeds[op.Name], l.operation(op)})
-	}
-	return routes
-}
-
-func (l linkAPI) atCoordinator(local http.HandlerFunc) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		if to, elsewhere := l.s.o.Links.Coordinator(); elsewhere && callerOf(w).Via == "" {
-			forward(l.s.closing, w, r, to.Name, func(ctx context.Context, q peerhttp.Request) (*http.Response, error) {
-				return l.s.node.Peers.Do(ctx, to, q)
-			})
-			return
-		}
-		local(w, r)
-	}
-}
-
-func (l linkAPI) list(w http.ResponseWriter, r *http.Request) {
-	list, err := l.s.o.Links.List(r.Context())
-	concludeLink(w, list, err)
-}
-
-func (l linkAPI) status(w http.ResponseWriter, r *http.Request) {
-	status, err := l.s.o.Links.Status(r.Context(), r.URL.Query().Get("name"))
-	concludeLink(w, status, err)
-}
-
-func (l linkAPI) operation(op link.Operation) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		var audited linkapi.LinkRequest
-		var body bytes.Buffer
-		if r.Body = io.NopCloser(io.TeeReader(r.Body, &body)); !read(w, r, &audited) {
-			return
-		}
-		q := audited
-		audited.Config, audited.Import, audited.From = nil, nil, q.From[strings.LastIndex(q.From, "@")+1:]
-		handler := func(w http.ResponseWriter, r *http.Request) {
-			result, err := l.s.o.Links.Do(r.Context(), op, q)
-			concludeLink(w, result, err)
-		}
-		if !op.ReadOnly && !l.s.o.Links.HasJob(q.Job) {
-			r.Body, handler = io.NopCloser(&body), l.atCoordinator(handler)
-		}
-		handler(w, r)
-	}
-}
-
-func concludeLink(w http.ResponseWriter, v any, err error) {
-	for from, to := range map[error]error{link.ErrNotFound: ErrNotFound, link.ErrInvalid: ErrBadConfig, link.ErrUnavailable: ErrStarting} {
-		if errors.Is(err, from) {
-			conclude(w, nil, &remoteError{err.Error(), to})
-			return
-		}
-	}
-	if err != nil {
-		refuse(w, http.StatusConflict, err)
-		return
-	}
-	answer(w, http.StatusOK, v)
-}
-
-var (
-	linkLag      = desc("sluice_link_lag_offsets", "Offsets that the mirror partitions which the node leads were behind their source at their last fetch.", "link")
-	linkBytes    = desc("sluice_link_fetched_bytes_total", "Bytes that the node has fetched for a link since it was last changed.", "link")
-	linkBackLag  = desc("sluice_link_copy_back_lag_offsets", "Committed offsets of promoted topics that are not copied back to the source yet. It is 0 except on the controller's node.", "link")
-	linkProblems = desc("sluice_link_problems", "Problems of a link that the node knows; `sluice link status` names them.", "link")
-)
-
-// Describe sends nothing, as links come and go.
-func (linkAPI) Describe(chan<- *prometheus.Desc) {}
-
-// Collect reports this node's share of each link.
-func (l linkAPI) Collect(to chan<- prometheus.Metric) {
-	m := meter{to: to}
-	for _, h := range l.s.o.Links.Health() {
-		m.gauge(linkLag, float64(h.Lag), h.Link)
-		m.gauge(linkBackLag, float64(h.CopyBackLag), h.Link)
-		m.counter(linkBytes, h.Bytes, h.Link)
-		m.gauge(linkProblems, float64(h.Problems), h.Link)
-	}
-}
 
 // Links lists the cluster's links, without their partitions.
 func (c *Client) Links(ctx context.Context) ([]linkapi.LinkStatus, error) {
-	return get[[]linkapi.LinkStatus](ctx, c, linkPath+"s")
+	return get[[]linkapi.LinkStatus](ctx, c, "/api/v1/links")
 }
 
 // Link describes one link.
 func (c *Client) Link(ctx context.Context, name string) (linkapi.LinkStatus, error) {
-	return get[linkapi.LinkStatus](ctx, c, linkPath+"?name="+url.QueryEscape(name))
+	return get[linkapi.LinkStatus](ctx, c, "/api/v1/link?name="+url.QueryEscape(name))
 }
 
 // LinkOperation runs an operation such as "create" to its end, and calls progress every few seconds.
 func (c *Client) LinkOperation(ctx context.Context, verb string, q linkapi.LinkRequest, progress func(string)) (linkapi.LinkResult, error) {
 	for asked := c; ; asked = c.Pinned() { // the job may be in that node's memory
-		result, err := post[linkapi.LinkResult](ctx, asked, linkPath+"/"+verb, q)
+		result, err := post[linkapi.LinkResult](ctx, asked, "/api/v1/link/"+verb, q)
 		if asked != c && errors.Is(err, ErrUnreachable) { // or in the coordinator's, which any node reaches
-			result, err = post[linkapi.LinkResult](ctx, c, linkPath+"/"+verb, q)
+			result, err = post[linkapi.LinkResult](ctx, c, "/api/v1/link/"+verb, q)
 		}
 		if err != nil || result.Job == "" {
 			return result, err

@@ -2,90 +2,68 @@ package admin
 
 import (
 	"context"
-	"errors"
-	"net/http"
 	"net/url"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/sluicehq/sluice/runtime/admin/internal/records"
-	"github.com/sluicehq/sluice/runtime/internal/security/httpauth"
-)
-
-func (s *Server) recordRoutes() []route {
-	browser := records.NewBrowser(s.o.Schemas.Decoder)
-	return []route{
-		{"GET /api/v1/records", httpauth.Reader, toReadRecords, readRecords(s, browser.Page)},
-		{"GET /api/v1/records/export", httpauth.Reader, toReadRecords, s.sendRecords(browser.Export)},
-		{"GET /api/v1/record", httpauth.Reader, toReadRecords, readRecords(s, browser.Record)},
-		{"GET /api/v1/record/download", httpauth.Reader, toReadRecords, s.sendRecords(browser.Download)},
-		{"POST /api/v1/record/produce", httpauth.Admin, toProduce, s.produceRecord},
-	}
-}
-
-func readRecords[T any](s *Server, fn func(context.Context, *kgo.Client, url.Values) (T, error)) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithCancel(r.Context())
-		defer cancel()
-		defer context.AfterFunc(s.closing, cancel)() // a waiting tail must not hold up the node's stop
-		s.withTopic(w, r.URL.Query().Get("topic"), "READ", func(client *kgo.Client) (any, error) {
-			v, err := fn(ctx, client, r.URL.Query())
-			if err != nil && s.closing.Err() != nil {
-				err = ErrDraining
-			}
-			return v, err
-		})
-	}
-}
-
-// sendRecords is readRecords for an fn that writes the answer unless it fails.
-func (s *Server) sendRecords(fn func(context.Context, *kgo.Client, url.Values, http.ResponseWriter) error) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		client, err := s.o.Kafka.ForCaller(callerOf(w))
-		if err == nil {
-			defer client.Close()
-			err = fn(r.Context(), client, r.URL.Query(), w)
-		}
-		if err != nil {
-			concludeKafka(w, nil, topicProblem(w, r.URL.Query().Get("topic"), "READ", err))
-		}
-	}
-}
-
-func (s *Server) produceRecord(w http.ResponseWriter, r *http.Request) {
-	var record records.NewRecord
-	if !read(w, r, &record) {
-		return
-	}
-	auditAs(w, record.Summary())
-	s.withTopic(w, record.Topic, "WRITE", func(client *kgo.Client) (any, error) {
-		if err := record.Encode(r.Context(), s.o.Schemas.Registry.Client(callerOf(w)), s.o.Schemas.Decoder); err != nil {
-			return nil, err
-		}
-		return record.Produce(r.Context(), client)
-	}, record.ClientOptions()...)
-}
-
-// recordProblem gives an error of package records its HTTP status.
-func recordProblem(err error) error {
-	switch {
-	case errors.Is(err, records.ErrInvalid):
-		return &remoteError{err.Error(), ErrBadConfig}
-	case errors.Is(err, records.ErrNoRecord):
-		return &remoteError{err.Error(), ErrNotFound}
-	case errors.Is(err, records.ErrBusy), errors.Is(err, records.ErrUnavailable):
-		return &remoteError{err.Error(), context.DeadlineExceeded} // which concludeKafka answers with 503
-	}
-	return err
-}
-
-// The answer of Client.Records; docs/reference/http-api.md describes its fields.
-type (
-	RecordPage = records.RecordPage
-	Record     = records.Record
+	"github.com/sluicehq/sluice/internal/schema"
 )
 
 // Records reads a page of a topic. The query is that of GET /api/v1/records.
 func (c *Client) Records(ctx context.Context, query url.Values) (RecordPage, error) {
 	return get[RecordPage](ctx, c, "/api/v1/records?"+query.Encode())
+}
+
+// RecordPage is the matching records of one stretch of a topic. The counts are of offsets,
+// some of which hold no record.
+type RecordPage struct {
+	Records []Record `json:"records"`
+	// Older and Newer are the cursors at the two ends of the stretch.
+	Older   string `json:"older"`
+	Newer   string `json:"newer"`
+	Scanned int64  `json:"scanned"`
+	Before  int64  `json:"before"`
+	After   int64  `json:"after"`
+	// Skipped lie between a tail's cursor and the stretch.
+	Skipped int64 `json:"skipped,omitempty"`
+	// Expired were deleted from the log after the cursor was made.
+	Expired int64 `json:"expired,omitempty"`
+	// Unreadable counts the records that the filter or the decoder failed on; Problem is the first failure.
+	Unreadable  int64                  `json:"unreadable,omitempty"`
+	Problem     string                 `json:"problem,omitempty"`
+	Unavailable []UnavailablePartition `json:"unavailable,omitempty"`
+}
+
+// UnavailablePartition is a partition that a page may lack records of.
+type UnavailablePartition struct {
+	Partition int32  `json:"partition"`
+	Reason    string `json:"reason"`
+}
+
+// Record is a record as the API shows it. A null key or value is nil.
+type Record struct {
+	Partition int32          `json:"partition"`
+	Offset    int64          `json:"offset,string"`
+	Timestamp int64          `json:"timestamp"`
+	Key       *RecordBytes   `json:"key"`
+	Value     *RecordBytes   `json:"value"`
+	Headers   []RecordHeader `json:"headers,omitempty"`
+	// MoreHeaders is the number of headers left out.
+	MoreHeaders   int    `json:"moreHeaders,omitempty"`
+	Compression   string `json:"compression,omitempty"`
+	Transactional bool   `json:"transactional,omitempty"`
+}
+
+// RecordHeader is a header of a Record.
+type RecordHeader struct {
+	Key   string       `json:"key"`
+	Value *RecordBytes `json:"value"`
+}
+
+// RecordBytes is a key or a value, or its beginning: as text, or else as binary data.
+type RecordBytes struct {
+	Text      string `json:"text,omitempty"`
+	Base64    []byte `json:"base64,omitempty"`
+	Size      int    `json:"size"`
+	Truncated bool   `json:"truncated,omitempty"`
+	// Schema is set if the bytes have a schema id. Without an error, the rest describes their JSON.
+	Schema *schema.Decoding `json:"schema,omitempty"`
 }

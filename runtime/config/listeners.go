@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -100,4 +101,23 @@ func named(text string) ([]Listener, error) {
 		all = append(all, Listener{Name: name, Listen: addr})
 	}
 	return all, nil
+}
+
+// CheckBind refuses an address that others than this machine can reach, unless
+// insecure says that this is wanted. It is for listeners without authentication.
+func CheckBind(what, addr string, insecure bool) error {
+	host, _, err := net.SplitHostPort(addr)
+	if err != nil {
+		return fmt.Errorf("%s: %q is not HOST:PORT: %w", what, addr, err)
+	}
+	if insecure || isLoopback(host) {
+		return nil
+	}
+	return fmt.Errorf("%s: %s can be reached from other machines and has no authentication; "+
+		"bind 127.0.0.1, put an authenticating proxy in front, or pass --insecure-public", what, addr)
+}
+
+func isLoopback(host string) bool {
+	ip, err := netip.ParseAddr(host)
+	return host == "localhost" || err == nil && ip.Unmap().IsLoopback()
 }

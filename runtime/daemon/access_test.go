@@ -102,7 +102,7 @@ func TestASecuredAgentServesEachCallerByRoleAndAuditsIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	path := config.AuditPath(o.Config.Dir)
-	if _, err := admin.VerifyAuditLog(path); err != nil {
+	if _, err := daemon.VerifyAuditLog(path); err != nil {
 		t.Error(err)
 	}
 	log, _ := os.ReadFile(path)

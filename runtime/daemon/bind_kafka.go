@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 	"github.com/sluicehq/sluice/topologies/configs"
@@ -20,7 +19,7 @@ func checkKafkaBinds(c config.Node) error {
 	}
 	for _, l := range listeners {
 		flaw, remedy := weakness(l.Protocol, security.Props{Configs: c.Kafka.Configs, Listener: security.ListenerName(l.Name)})
-		if flaw != "" && admin.CheckBind("", l.Listen, false) != nil {
+		if flaw != "" && config.CheckBind("", l.Listen, false) != nil {
 			what := "--kafka"
 			if l.Name != "" {
 				what = "listener " + l.Name

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/internal/security/trust"
-	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/daemon"
 	"github.com/sluicehq/sluice/runtime/deploy"
@@ -78,7 +77,7 @@ func TestJavasRevocationChecksAreHonouredOrRefused(t *testing.T) {
 	if err == nil {
 		_ = stopNow(d)
 	}
-	if bad, ok := errors.AsType[*admin.ConfigError](err); !ok || !strings.Contains(fmt.Sprint(bad.Faults), trust.RevocationProperty) {
+	if bad, ok := errors.AsType[*deploy.ConfigError](err); !ok || !strings.Contains(fmt.Sprint(bad.Faults), trust.RevocationProperty) {
 		t.Errorf("an HTTPS sink: got %v, want a refusal of the option", err)
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/deploy"
+	"github.com/sluicehq/sluice/runtime/internal/adminserver"
 	"github.com/sluicehq/sluice/runtime/internal/diagnostics"
 	"github.com/sluicehq/sluice/runtime/internal/discovery"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
@@ -47,13 +48,13 @@ type Daemon struct {
 	out     progress
 
 	node     *node.Node
-	reporter admin.Reporter // the node's, with the daemon's warnings
-	keys     *keyFollower   // nil without encryption
+	reporter adminserver.Reporter // the node's, with the daemon's warnings
+	keys     *keyFollower         // nil without encryption
 	deploys  *deploy.Deployments
-	server   *admin.Server
+	server   *adminserver.Server
 	fleet    fleetRole
-	monitor  *admin.FlumeMonitor // nil unless flume.monitoring.type needs a port
-	ganglia  *ganglia.Reporter   // nil unless it is ganglia
+	monitor  *adminserver.FlumeMonitor // nil unless flume.monitoring.type needs a port
+	ganglia  *ganglia.Reporter         // nil unless it is ganglia
 
 	zooKeeper *discovery.Registration // nil without KAFKA_ZOOKEEPER_CONNECT
 
@@ -209,15 +210,16 @@ func open(ctx context.Context, o Options, restart func()) (_ *Daemon, err error)
 	if !d.o.Ephemeral {
 		d.fleet.service = fleet.New(d.node.FleetNode(), d.deploys)
 	}
-	parts := d.node.AdminParts()
-	d.reporter = keyedNode{parts.Reporter, d.keys, d.fleet}
-	parts.Reporter = d.reporter
-	d.server = admin.NewServer(parts, admin.Options{
+	d.reporter = keyedNode{d.node, d.keys, d.fleet}
+	registry, decoder := d.node.Schemas()
+	d.server = adminserver.New(adminserver.Options{
+		Reporter: d.reporter, Actors: d.node, Cluster: d.node, Broker: d.node.Broker, Peers: d.node.Peers(), Chaos: d.node.Chaos(),
+		AllowChaos: c.AllowChaos, DeadLetters: d.node.DeadLetters(),
 		ServerProperties: d.o.Config.ServerProperties,
 		Deployments:      d.deploys, Log: d.o.Log, Insecure: c.InsecurePublic, Hosts: httpHosts(c), Backup: d.node.Backup,
 		Diagnostics: debug, Authorizer: d.node.Authorizer(), Access: d.node.AdminAccess(), Kafka: d.node.LocalClients(), Taps: d.node.Taps(), Agent: d.node.Agent,
 		PartitionMetrics: c.PartitionMetrics, JMXExporterMetrics: c.JMXExporterMetrics,
-		Tier: d.node.Tiering(), Links: d.node.Links(), Fleet: d.fleet.service, EdgeHost: d.o.Join, Schemas: d.node.Schemas(),
+		Tier: d.node.Tiering(), Links: d.node.Links(), Fleet: d.fleet.service, EdgeHost: d.o.Join, Schemas: adminserver.Schemas{Registry: registry, Decoder: decoder},
 		Metadata: d.node.Metadata, Balancer: d.node.Balancer(),
 	})
 	return d, nil

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/deploy"
+	"github.com/sluicehq/sluice/runtime/internal/adminserver"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -130,7 +131,7 @@ func (f *keyFollower) stop() {
 
 // keyedNode adds a keyFollower's failure, and those of an edge host, to the node's status.
 type keyedNode struct {
-	admin.Reporter
+	adminserver.Reporter
 	keys  *keyFollower // may be nil
 	fleet fleetRole
 }

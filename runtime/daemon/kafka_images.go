@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/internal/kafka/brokerid"
-	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 	"github.com/sluicehq/sluice/runtime/internal/serverprops"
@@ -21,7 +20,7 @@ func exposures(c config.Node) (warnings []string) {
 		return nil
 	}
 	warn := func(what, addr, flaw string) {
-		if flaw != "" && admin.CheckBind("", addr, false) != nil {
+		if flaw != "" && config.CheckBind("", addr, false) != nil {
 			warnings = append(warnings, fmt.Sprintf("warning: %s on %s can be reached from other machines and %s", what, addr, flaw))
 		}
 	}

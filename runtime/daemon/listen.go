@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/runtime/internal/adminserver"
 	"github.com/sluicehq/sluice/runtime/node"
 )
 
@@ -30,7 +30,7 @@ func checkBinds(c config.Node) error {
 		return err
 	}
 	if c.Cluster.Listen != "" && !c.Cluster.Authenticated() && (!readsVariables(c) || !c.ServerProperties.Consent.Nodes) {
-		if err := admin.CheckBind("--cluster", c.Cluster.Listen, c.InsecurePublic); err != nil {
+		if err := config.CheckBind("--cluster", c.Cluster.Listen, c.InsecurePublic); err != nil {
 			return fmt.Errorf("%w; or authenticate the nodes with --cluster-key, or --cluster-cert, --cluster-cert-key and --cluster-ca", err)
 		}
 	}
@@ -43,10 +43,10 @@ func checkHTTP(c config.Node) error {
 	if err != nil || c.HTTP == "" {
 		return err
 	}
-	if err := admin.CheckBind("--http", c.HTTP, true); err != nil {
+	if err := config.CheckBind("--http", c.HTTP, true); err != nil {
 		return err
 	}
-	if admin.CheckBind("--http", c.HTTP, safe || c.InsecurePublic) != nil {
+	if config.CheckBind("--http", c.HTTP, safe || c.InsecurePublic) != nil {
 		return fmt.Errorf("--http: %s can be reached from other machines and has no authentication over TLS; bind 127.0.0.1, "+
 			"set --http-tls and name users in --http-admins (see sluice security init), or pass --insecure-public", c.HTTP)
 	}
@@ -62,7 +62,7 @@ func checkRegistry(c config.Node) error {
 		return errors.New("--registry needs a broker for its topic: use sluice serve")
 	}
 	safe, _ := node.CheckAdminAccess(c) // checkHTTP has reported the error
-	if err := admin.CheckBind("--registry", c.Registry, safe || c.InsecurePublic); err != nil {
+	if err := config.CheckBind("--registry", c.Registry, safe || c.InsecurePublic); err != nil {
 		return fmt.Errorf("%w; or give the node users and --http-tls (see sluice security init)", err)
 	}
 	return nil
@@ -129,15 +129,15 @@ func (d *Daemon) serveFlumeMonitoring(ctx context.Context) error {
 	if typ == "" {
 		return nil
 	}
-	addr := net.JoinHostPort(cmp.Or(p["flume.monitoring.host"], "127.0.0.1"), cmp.Or(p["flume.monitoring.port"], strconv.Itoa(admin.FlumePort)))
-	if err := admin.CheckBind("flume.monitoring", addr, true); err != nil {
+	addr := net.JoinHostPort(cmp.Or(p["flume.monitoring.host"], "127.0.0.1"), cmp.Or(p["flume.monitoring.port"], strconv.Itoa(adminserver.FlumePort)))
+	if err := config.CheckBind("flume.monitoring", addr, true); err != nil {
 		return badConfig{err}
 	}
-	if admin.CheckBind("flume.monitoring", addr, false) != nil {
+	if config.CheckBind("flume.monitoring", addr, false) != nil {
 		d.out.warn("flume.monitoring on %s can be read from other machines, without a password", addr)
 	}
 	err := d.bind(ctx, addr, func() (err error) {
-		d.monitor, err = admin.ListenFlume(addr, typ, d.node.Status, d.o.Log)
+		d.monitor, err = adminserver.ListenFlume(addr, typ, d.node.Status, d.o.Log)
 		return err
 	})
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/security"
+	"github.com/sluicehq/sluice/runtime/internal/security/audit"
 	"github.com/sluicehq/sluice/runtime/internal/security/httpauth"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
@@ -57,4 +58,14 @@ func securityWarnings(c config.Node) (warnings []string) {
 		warnings = append(warnings, fmt.Sprintf("whoever reaches %s can join as a node and bypass logins and ACLs; set --cluster-key, or use TLS between nodes", c.Cluster.Listen))
 	}
 	return warnings
+}
+
+// AuditReport describes an audit log whose hash chain is intact.
+type AuditReport audit.Report
+
+// VerifyAuditLog checks the hash chain of the audit log at path, with its rotated files.
+// Each of the anchors must be the hash of one of its lines.
+func VerifyAuditLog(path string, anchors ...string) (AuditReport, error) {
+	report, err := audit.Verify(path, anchors...)
+	return AuditReport(report), err
 }

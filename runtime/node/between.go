@@ -10,7 +10,6 @@ import (
 
 	"github.com/sluicehq/sluice/internal/java/jaas"
 	"github.com/sluicehq/sluice/internal/security/trust"
-	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 	"github.com/sluicehq/sluice/runtime/internal/security/acl"
@@ -109,7 +108,7 @@ func peerKey(c config.Node) (string, error) {
 // checkPrevious holds the former cluster port to the rule that it had as --cluster.
 func checkPrevious(c config.Node) error {
 	if p := c.Cluster.Previous; p.Listen != "" && p.KeyFile == "" {
-		return admin.CheckBind("--cluster-previous", p.Listen, c.InsecurePublic)
+		return config.CheckBind("--cluster-previous", p.Listen, c.InsecurePublic)
 	}
 	_, err := previousCluster(c.Cluster)
 	return err

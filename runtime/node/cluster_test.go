@@ -11,6 +11,7 @@ import (
 	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
+	deploys "github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/runtime/node"
 )
 
@@ -74,7 +75,7 @@ func TestAStandaloneNodeHostsAgentsUnderItsName(t *testing.T) {
 		if _, err := n.Registry().Commit(soon(t), top, conf); err != nil {
 			t.Fatalf("placement %q: %v", placement, err)
 		}
-		var hosts []admin.Host
+		var hosts []deploys.Host
 		until(t, "the agent is assigned", func() bool {
 			hosts = n.Registry().Shares()[0].Nodes["a1"]
 			return len(hosts) > 0

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 )
@@ -39,7 +38,7 @@ func planController(c config.Node) controllerPlan {
 		clientAuth := strings.TrimSpace(listenerProps(c.Kafka, l).Get("ssl.client.auth"))
 		return l.Protocol.SASL() || l.Protocol.TLS() && strings.EqualFold(clientAuth, "required")
 	}
-	public := func(l config.Listener) bool { return admin.CheckBind("", l.Listen, false) != nil }
+	public := func(l config.Listener) bool { return config.CheckBind("", l.Listen, false) != nil }
 	var guard string // what a listener without authentication would bypass
 	switch {
 	case authenticates(p.listener):

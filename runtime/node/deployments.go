@@ -35,7 +35,7 @@ var _ deploy.FullRegistry = deployments{}
 
 // Registry keeps what is deployed over the API; nil where the node serves no
 // topics.
-func (h *agentHost) Registry() admin.Registry {
+func (h *agentHost) Registry() deploy.Registry {
 	if h.cluster.Broker() == nil {
 		return nil
 	}
@@ -161,7 +161,7 @@ func (d deployments) ScaleSink(ctx context.Context, agent, sink string, instance
 // Shares lists an agent once where several of its instances are assigned to this
 // node: one node runs one. An agent that may run elsewhere is not this node's
 // without a lease: another one may have begun with it.
-func (d deployments) Shares() []admin.Share {
+func (d deployments) Shares() []deploy.Share {
 	leased := d.cluster.leased() // before the image: a lease says that the image is new enough
 	image := d.control().Image()
 	self := d.cluster.Broker().Node()
@@ -169,11 +169,11 @@ func (d deployments) Shares() []admin.Share {
 	if here, _ := image.Broker(self); here.Remove {
 		ending = image.Pinned(self)
 	}
-	var shares []admin.Share
+	var shares []deploy.Share
 	for _, kept := range image.Deployments() {
-		s := admin.Share{
+		s := deploy.Share{
 			Name: kept.Name, Version: kept.Version, Text: kept.Text, Since: time.UnixMilli(kept.At),
-			Nodes: map[string][]admin.Host{}, Scaled: topologies.Scaled{},
+			Nodes: map[string][]deploy.Host{}, Scaled: topologies.Scaled{},
 		}
 		for _, a := range kept.Agents {
 			for _, sink := range a.Sinks {
@@ -187,7 +187,7 @@ func (d deployments) Shares() []admin.Share {
 				continue
 			}
 			b, _ := image.Broker(a.Node)
-			s.Nodes[a.Agent] = append(s.Nodes[a.Agent], admin.Host{Node: a.Node, Name: d.cluster.displayName(b), State: b.State.String(), Epoch: int64(a.Epoch), Waits: a.Waits})
+			s.Nodes[a.Agent] = append(s.Nodes[a.Agent], deploy.Host{Node: a.Node, Name: d.cluster.displayName(b), State: b.State.String(), Epoch: int64(a.Epoch), Waits: a.Waits})
 			ends := slices.Contains(ending, a)
 			switch {
 			case image.Fence().Set() && a.Waits != self:
@@ -206,10 +206,10 @@ func (d deployments) Shares() []admin.Share {
 	return shares
 }
 
-func (d deployments) Versions(name string) []admin.Version {
-	var list []admin.Version
+func (d deployments) Versions(name string) []deploy.Version {
+	var list []deploy.Version
 	for _, kept := range d.control().Image().History(name) {
-		v := admin.Version{Version: kept.Version, At: time.UnixMilli(kept.At), By: kept.By, Author: kept.Author, Back: kept.Back, Gone: kept.Text == ""}
+		v := deploy.Version{Version: kept.Version, At: time.UnixMilli(kept.At), By: kept.By, Author: kept.Author, Back: kept.Back, Gone: kept.Text == ""}
 		for _, a := range kept.Agents {
 			v.Agents = append(v.Agents, a.Name)
 		}
@@ -370,7 +370,7 @@ func while(ctx context.Context, log *slog.Logger, so func() bool) (context.Conte
 	return ctx, cancel
 }
 
-func (d deployments) Released(ctx context.Context, s admin.Share) error {
+func (d deployments) Released(ctx context.Context, s deploy.Share) error {
 	self := d.cluster.Broker().Node()
 	for _, a := range d.control().Image().Assignments() {
 		if a.Topology != s.Name || a.Waits != self && a.Node != self {

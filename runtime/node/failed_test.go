@@ -11,6 +11,7 @@ import (
 	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
+	deploys "github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/runtime/node"
 )
 
@@ -22,7 +23,7 @@ func TestANodeIsNotReadyWhileOneOfItsServicesIsFailed(t *testing.T) {
 		c.AllowChaos, c.Audit.Log, c.Scrub.Interval = true, config.AuditPath(dir), time.Hour
 	})
 	defer stop(t, n)
-	d := admin.NewDeployments(n, nil, "", slog.New(slog.DiscardHandler))
+	d := deploys.NewDeployments(n, nil, "", slog.New(slog.DiscardHandler))
 	if err := d.Restore(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +47,7 @@ func failAndRestart(t *testing.T, n *node.Node, path string) {
 	if s, err := n.Cluster(); err != nil || !strings.Contains(strings.Join(s.Problems(), "\n"), path) {
 		t.Errorf("cluster health reports %q, %v; want %s named", s.Problems(), err, path)
 	}
-	if got := n.AdminParts().Problems(); !slices.ContainsFunc(got, func(p admin.NodeProblem) bool { return p.NeedsRestart }) {
+	if got := n.Problems(); !slices.ContainsFunc(got, func(p admin.NodeProblem) bool { return p.NeedsRestart }) {
 		t.Errorf("with %s FAILED, none of %+v needs a restart", path, got)
 	}
 	if err := n.RestartActor(path); err != nil {

@@ -7,14 +7,18 @@ import (
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/tap"
+	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/runtime/internal/dlq"
 	"github.com/sluicehq/sluice/runtime/internal/faults"
 	"github.com/sluicehq/sluice/runtime/internal/fleet/edge"
 	"github.com/sluicehq/sluice/runtime/internal/link"
 	"github.com/sluicehq/sluice/runtime/internal/localclient"
+	"github.com/sluicehq/sluice/runtime/internal/nodestats"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+	"github.com/sluicehq/sluice/runtime/internal/registry/hosted"
 	"github.com/sluicehq/sluice/runtime/internal/security/acl"
 	"github.com/sluicehq/sluice/runtime/internal/security/certs"
 	"github.com/sluicehq/sluice/runtime/internal/security/httpauth"
@@ -31,10 +35,10 @@ func (n *Node) Status() admin.Status { return n.reporter.Status() }
 func (n *Node) BriefStatus() admin.Status { return n.reporter.BriefStatus() }
 
 // Details is what the cluster's overview needs of this node besides its Status.
-func (n *Node) Details() admin.NodeDetails { return n.reporter.Details() }
+func (n *Node) Details() nodestats.Details { return n.reporter.Details() }
 
 // Traffic is what the node exchanges with clients and with other nodes.
-func (n *Node) Traffic(ctx context.Context) admin.Traffic { return n.reporter.Traffic(ctx) }
+func (n *Node) Traffic(ctx context.Context) nodestats.Traffic { return n.reporter.Traffic(ctx) }
 
 // Plan says what Deploy would do, or why it would not.
 func (n *Node) Plan(t *topologies.Topology) (topologies.Plan, error) { return n.agents.Plan(t) }
@@ -51,7 +55,7 @@ func (n *Node) Undeploy(ctx context.Context, name string) error { return n.agent
 
 // Registry keeps what is deployed over the API; nil where the node serves no
 // topics.
-func (n *Node) Registry() admin.Registry { return n.agents.Registry() }
+func (n *Node) Registry() deploy.Registry { return n.agents.Registry() }
 
 // LeftBehind says which events Stop has lost with memory channels, or left staged for S3.
 func (n *Node) LeftBehind() error { return n.agents.LeftBehind() }
@@ -121,10 +125,13 @@ func (n *Node) LocalClients() *localclient.Factory { return n.kafka.LocalClients
 // Peers carries admin API requests between this node and the others.
 func (n *Node) Peers() *peerhttp.Network { return n.kafka.peers }
 
-// Schemas returns the node's schema registry and its decoder, for the admin API.
-func (n *Node) Schemas() admin.Schemas {
-	return admin.Schemas{Registry: n.kafka.schemas.registry, Decoder: n.kafka.schemas.decoder}
+// Schemas returns the node's schema registry and its decoder.
+func (n *Node) Schemas() (*hosted.Registry, *schema.Decoder) {
+	return n.kafka.schemas.registry, n.kafka.schemas.decoder
 }
+
+// Problems keep the node from doing its work. It does not wait for the disk.
+func (n *Node) Problems() []admin.NodeProblem { return n.reporter.liveness() }
 
 // Tiering returns the node's tiered storage, or nil.
 func (n *Node) Tiering() *tier.Service { return n.kafka.tiering }

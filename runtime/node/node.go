@@ -78,8 +78,6 @@ type environment struct {
 	incarnations
 }
 
-var _ admin.FullNode = (*Node)(nil)
-
 // Start opens a node and has it serve. Where it is alone that takes well under a
 // second unless the store was not closed in order.
 func Start(o Options) (*Node, error) {
@@ -197,15 +195,6 @@ func assemble(env *environment, cluster *membership, sec *nodeSecurity, kafka *k
 	n.forClients.services = []startFunc{kafka.startTier, kafka.schemas.start}
 	n.background.services = []startFunc{n.reporter.monitorHealth, n.agents.followFence, kafka.startAfterRestore, scrub.start, kafka.tiering.StartScrub, n.links.Start, startBalancer(env, n.balancer)}
 	return n
-}
-
-// AdminParts returns the parts that the admin API shows and steers.
-func (n *Node) AdminParts() admin.Parts {
-	type allParts admin.Parts // vet allows a literal without field names only for a local type
-	return admin.Parts(allParts{
-		n.reporter, n.reporter.liveness, n.actors, n.AllowsChaos,
-		n.clusterAdmin, n.cluster.Broker, n.DeadLetters, n.kafka.peers, n.chaos,
-	})
 }
 
 // Serve starts what serves topics, and returns when it does. A node of a cluster

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/runtime/internal/nodestats"
 	"github.com/sluicehq/sluice/runtime/internal/security/sasl"
 )
 
@@ -105,11 +105,11 @@ func logIgnoredUsers(log *slog.Logger, image *controller.Image, users []controll
 }
 
 // loginCounts returns nil unless a listener has SASL.
-func (sec *nodeSecurity) loginCounts() *admin.Logins {
+func (sec *nodeSecurity) loginCounts() *nodestats.Logins {
 	listeners, _ := sec.config.Kafka.Listeners() // Check has reported the error
 	for _, l := range listeners {
 		if s := sec.sasl.Stats; l.Protocol.SASL() {
-			return &admin.Logins{
+			return &nodestats.Logins{
 				Succeeded: s.Succeeded.Load(), Failed: s.Failed.Load(), Reauthenticated: s.Reauthenticated.Load(),
 				Expired: s.Expired.Load(), Dropped: s.Dropped.Load(), Pending: s.Pending.Load(),
 			}

@@ -3,7 +3,7 @@ package node
 import (
 	"sync/atomic"
 
-	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/internal/nodestats"
 	"github.com/sluicehq/sluice/runtime/internal/scrub"
 )
 
@@ -23,11 +23,11 @@ func (s *scrubService) start() (stop func()) {
 }
 
 // status includes the counters of the tier's scrub.
-func (s *scrubService) status(tier scrub.Stats) *admin.ScrubStatus {
+func (s *scrubService) status(tier scrub.Stats) *nodestats.ScrubStatus {
 	if running := s.running.Load(); running != nil {
 		all := running.Stats()
 		all.Bytes, all.Found, all.Errors = all.Bytes+tier.Bytes, all.Found+tier.Found, all.Errors+tier.Errors
-		return new(admin.ScrubStatus(all))
+		return new(nodestats.ScrubStatus(all))
 	}
 	return nil
 }

@@ -4,8 +4,8 @@ import (
 	"log/slog"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/runtime/internal/nodestats"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 	"github.com/sluicehq/sluice/runtime/internal/security/acl"
 	"github.com/sluicehq/sluice/runtime/internal/security/audit"
@@ -55,14 +55,14 @@ func (sec *nodeSecurity) serverTLS(p security.Props, protocol security.Protocol)
 	return &kafka.TLS{Certs: server, Listener: p.Listener}, nil
 }
 
-func (sec *nodeSecurity) tlsStatus() (all []admin.TLSStatus) {
+func (sec *nodeSecurity) tlsStatus() (all []nodestats.TLSStatus) {
 	for _, endpoint := range sec.certs.Status() {
-		status := admin.TLSStatus{Listener: endpoint.Name, Failures: map[string]int64{}}
+		status := nodestats.TLSStatus{Listener: endpoint.Name, Failures: map[string]int64{}}
 		for reason, count := range endpoint.Failures {
 			status.Failures[string(reason)] = count
 		}
 		for _, s := range endpoint.Stores {
-			store := admin.TLSStore{Kind: s.Kind, Expires: s.Expires}
+			store := nodestats.TLSStore{Kind: s.Kind, Expires: s.Expires}
 			if s.ReloadErr != nil {
 				store.ReloadError = s.ReloadErr.Error()
 			}

@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/agent"
-	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/faults"
 	"github.com/sluicehq/sluice/runtime/internal/link"
+	"github.com/sluicehq/sluice/runtime/internal/nodestats"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
@@ -29,12 +29,9 @@ type reporter struct {
 	scrub    *scrubService
 }
 
-// Broker is nil while the node has none.
-func (r *reporter) Broker() *broker.Broker { return r.cluster.Broker() }
-
 // Details is what the cluster's overview needs of this node besides its Status.
-func (r *reporter) Details() admin.NodeDetails {
-	d := admin.NodeDetails{AllowChaos: r.env.Config.AllowChaos, OwnCluster: r.agents.ownCluster, Agents: r.agents.agentDefinitions()}
+func (r *reporter) Details() nodestats.Details {
+	d := nodestats.Details{AllowChaos: r.env.Config.AllowChaos, OwnCluster: r.agents.ownCluster, Agents: r.agents.agentDefinitions()}
 	if figures, err := r.env.store.Figures(); err == nil { // Status logs the error
 		d.VolumeBytes = figures.Total
 	}

@@ -5,12 +5,12 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/internal/nodestats"
 	"github.com/sluicehq/sluice/runtime/kafka"
 	"github.com/sluicehq/sluice/runtime/transport"
 )
 
-func (r *reporter) Traffic(ctx context.Context) (t admin.Traffic) {
+func (r *reporter) Traffic(ctx context.Context) (t nodestats.Traffic) {
 	t.Logins, t.Scrub = r.security.loginCounts(), r.scrub.status(r.kafka.tiering.ScrubStats())
 	t.Tier = r.kafka.tiering.Status()
 	t.Memory, t.TLS = r.kafka.memoryUse(), r.security.tlsStatus()
@@ -24,7 +24,7 @@ func (r *reporter) Traffic(ctx context.Context) (t admin.Traffic) {
 		t.Shares = s.broker.Coordination.Share().ArchiveStats()
 		now := time.Now()
 		for _, l := range s.broker.LagReader.Lags(ctx) {
-			lag := admin.GroupLag{Group: l.Group, Topic: l.ID.Topic, Partition: l.ID.Index, Records: l.Records}
+			lag := nodestats.GroupLag{Group: l.Group, Topic: l.ID.Topic, Partition: l.ID.Index, Records: l.Records}
 			if l.Since > 0 {
 				lag.Seconds = max(0, now.Sub(time.UnixMilli(l.Since)).Seconds())
 			}
@@ -42,7 +42,7 @@ func (r *reporter) Traffic(ctx context.Context) (t admin.Traffic) {
 }
 
 // requestTimes are those of all servers of the node together.
-func requestTimes(servers []*kafka.Server) (all []admin.RequestTimes) {
+func requestTimes(servers []*kafka.Server) (all []nodestats.RequestTimes) {
 	at := map[string]int{}
 	for _, server := range servers {
 		for _, times := range server.Times() {
@@ -50,7 +50,7 @@ func requestTimes(servers []*kafka.Server) (all []admin.RequestTimes) {
 			if !ok {
 				i = len(all)
 				at[times.API] = i
-				all = append(all, admin.RequestTimes{API: times.API, Within: map[float64]uint64{}})
+				all = append(all, nodestats.RequestTimes{API: times.API, Within: map[float64]uint64{}})
 			}
 			all[i].Count += uint64(times.Count)
 			all[i].Seconds += times.Sum.Seconds()
@@ -64,7 +64,7 @@ func requestTimes(servers []*kafka.Server) (all []admin.RequestTimes) {
 
 // peerTraffic is that with the other members of the cluster, also with those that were
 // never heard. A node that was removed is none, whatever was heard of it.
-func (m *membership) peerTraffic(figures []transport.PeerFigures) (all []admin.PeerTraffic) {
+func (m *membership) peerTraffic(figures []transport.PeerFigures) (all []nodestats.PeerTraffic) {
 	b := m.Broker()
 	if b == nil {
 		return nil
@@ -78,9 +78,9 @@ func (m *membership) peerTraffic(figures []transport.PeerFigures) (all []admin.P
 			continue
 		}
 		p := heard[member.Node]
-		peer := admin.PeerTraffic{Node: nameOf(member), Up: p.Up, Line: p.Line, RoundTripSeconds: p.RoundTrip.Seconds(), ThrottledBytes: throttled[member.Node]}
+		peer := nodestats.PeerTraffic{Node: nameOf(member), Up: p.Up, Line: p.Line, RoundTripSeconds: p.RoundTrip.Seconds(), ThrottledBytes: throttled[member.Node]}
 		for l, lane := range p.Lanes {
-			peer.Lanes = append(peer.Lanes, admin.LaneTraffic{
+			peer.Lanes = append(peer.Lanes, nodestats.LaneTraffic{
 				Lane: transport.Lane(l).String(), Sent: lane.BytesOut, Received: lane.BytesIn, Dropped: lane.Dropped, InFlight: lane.InFlight,
 			})
 		}
@@ -89,12 +89,12 @@ func (m *membership) peerTraffic(figures []transport.PeerFigures) (all []admin.P
 	return all
 }
 
-func (ks *kafkaService) memoryUse() *admin.MemoryUse {
+func (ks *kafkaService) memoryUse() *nodestats.MemoryUse {
 	stats := ks.memory.Stats()
-	use := &admin.MemoryUse{Pools: map[string]admin.MemoryPool{}, Spills: stats.Spills, Evictions: stats.Evictions, InvalidBatches: stats.InvalidBatches}
+	use := &nodestats.MemoryUse{Pools: map[string]nodestats.MemoryPool{}, Spills: stats.Spills, Evictions: stats.Evictions, InvalidBatches: stats.InvalidBatches}
 	use.FetchedBytes, use.ZeroCopyBytes, use.VerifiedBytes = stats.FetchedBytes, stats.ZeroCopyBytes, ks.env.store.VerifiedBytes()
 	for name, p := range stats.Pools {
-		use.Pools[name] = admin.MemoryPool{Limit: p.Limit, Used: p.Used, Waiting: p.Waiting, Waits: p.Waits, Refusals: p.Refusals}
+		use.Pools[name] = nodestats.MemoryPool{Limit: p.Limit, Used: p.Used, Waiting: p.Waiting, Waits: p.Waits, Refusals: p.Refusals}
 	}
 	return use
 }

@@ -141,7 +141,7 @@ func (c *Cluster) settle(ctx context.Context) error {
 // lag returns nil if d has the current metadata, reaches the running brokers, and has its replicas in the ISR.
 func (c *Cluster) lag(ctx context.Context, d *daemon.Daemon) error {
 	_, catchUpErr := d.Node().Metadata(ctx)
-	status, err := d.Node().AdminParts().Cluster.Cluster()
+	status, err := d.Node().Cluster()
 	reached := 0
 	for _, n := range status.Nodes {
 		if n.Reached && n.State == controller.Alive.String() {

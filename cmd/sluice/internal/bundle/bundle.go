@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -166,7 +167,7 @@ func unpackLog(answer []byte) ([]file, error) {
 
 // unpackDefinitions gives each topology a directory, with its files and a definition.json for the rest.
 func unpackDefinitions(answer []byte) ([]file, error) {
-	var defs []admin.Definition
+	var defs []deploy.Definition
 	if err := json.Unmarshal(answer, &defs); err != nil {
 		return nil, err
 	}

@@ -43,7 +43,7 @@ func listenerProblems(ctx context.Context, node *admin.Client) (problems []strin
 	if err != nil || len(listeners) == 0 {
 		return nil, err
 	}
-	if !slices.ContainsFunc(listeners, func(l config.Listener) bool { return admin.CheckBind("", l.Listen, false) != nil }) {
+	if !slices.ContainsFunc(listeners, func(l config.Listener) bool { return config.CheckBind("", l.Listen, false) != nil }) {
 		deployed, err := node.Topologies(ctx)
 		if err != nil {
 			return nil, err

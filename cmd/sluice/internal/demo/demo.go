@@ -19,9 +19,9 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/internal/text/plural"
-	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/daemon"
+	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies/examples"
 )
 
@@ -153,7 +153,7 @@ func (d *demo) start(cmd *cobra.Command) error {
 	if d.cluster != nil {
 		seeds = d.cluster.seeds()
 	}
-	def, err := admin.ReadDefinition(admin.Definition{Name: "demo", Agent: demoAgent,
+	def, err := deploy.ReadDefinition(deploy.Definition{Name: "demo", Agent: demoAgent,
 		Properties: map[string]string{"demo.dir": d.dir, "demo.kafka": strings.Join(seeds, ",")}}, conf)
 	if err != nil {
 		return d.abort(err)
@@ -167,7 +167,7 @@ func (d *demo) start(cmd *cobra.Command) error {
 	if d.load, err = startLoad(append([]string{filepath.Join(d.dir, "app.log")}, d.hosts.logs...), d.f.Rate); err != nil {
 		return d.abort(err)
 	}
-	if _, _, err := d.daemon.Deployments().Deploy(cmd.Context(), def, admin.FromFiles); err != nil {
+	if _, _, err := d.daemon.Deployments().Deploy(cmd.Context(), def, deploy.FromFiles); err != nil {
 		return d.abort(err)
 	}
 	d.head()

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/fleetcmd"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/localnode"
 	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/deploy"
 )
 
 const hostsTopology = `version: 1
@@ -62,7 +63,7 @@ func (h *demoHosts) start(ctx context.Context, d *demo) (err error) {
 			return err
 		}
 	}
-	def := admin.Definition{Name: "web", Files: []admin.File{{Name: "web.yaml", Text: hostsTopology}}, Properties: map[string]string{"logs": logs}}
+	def := deploy.Definition{Name: "web", Files: []deploy.File{{Name: "web.yaml", Text: hostsTopology}}, Properties: map[string]string{"logs": logs}}
 	outcome, err := h.cluster.DeployInStages(ctx, def, finishWait, "1,100%", "2s")
 	if err != nil {
 		return err

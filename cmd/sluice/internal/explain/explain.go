@@ -14,8 +14,8 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/validate"
-	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/javaclass"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -38,7 +38,7 @@ func Run(cmd *cobra.Command, form, subject string, properties []string) error {
 	if config.IsServerProperties(subject) {
 		return explainServerProperties(cmd.OutOrStdout(), form, subject, sys)
 	}
-	d, err := admin.ReadDefinition(admin.Definition{Lenient: true, Properties: sys}, subject)
+	d, err := deploy.ReadDefinition(deploy.Definition{Lenient: true, Properties: sys}, subject)
 	if err != nil {
 		return &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}
@@ -92,7 +92,7 @@ func (e explanation) summary() string {
 	return fmt.Sprintf("%s: properties: %s", e.File, strings.Join(counts, " / "))
 }
 
-func explainFile(w io.Writer, form string, d admin.Definition, java javaclass.Settings) error {
+func explainFile(w io.Writer, form string, d deploy.Definition, java javaclass.Settings) error {
 	t, faults := validate.Loader(false, java)(d)
 	e := explanation{File: d.Files[0].Name, Counts: map[string]int{}, Properties: []explained{}, Faults: faults}
 	if t != nil {

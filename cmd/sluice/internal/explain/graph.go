@@ -8,7 +8,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/validate"
 	"github.com/sluicehq/sluice/internal/text/plural"
-	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -38,13 +38,13 @@ func Edges(t *topologies.Topology) []Edge {
 
 // ReadTopology reads files for commands that only look at them.
 func ReadTopology(cmd *cobra.Command, sys map[string]string, paths ...string) (*topologies.Topology, error) {
-	d, err := admin.ReadDefinition(admin.Definition{Lenient: true, Properties: sys}, paths...)
+	d, err := deploy.ReadDefinition(deploy.Definition{Lenient: true, Properties: sys}, paths...)
 	if err != nil {
 		return nil, &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}
 	t, faults := validate.Loader(false, cli.Java(cmd, sys))(d)
 	if t == nil || len(t.Agents) == 0 {
-		return nil, &admin.ConfigError{Faults: faults, Why: fmt.Sprintf("%s: no valid agent to show; see sluice validate", d.Name)}
+		return nil, &deploy.ConfigError{Faults: faults, Why: fmt.Sprintf("%s: no valid agent to show; see sluice validate", d.Name)}
 	}
 	if n, _, _ := cli.CountFaults(faults); n > 0 {
 		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "note: %s; see: sluice validate\n", plural.Count(n, "error"))

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -41,7 +42,7 @@ func ExitCode(err error) int {
 
 // Complain tells err on w: faults with their lines, everything else in one.
 func Complain(w io.Writer, err error) {
-	var bad *admin.ConfigError
+	var bad *deploy.ConfigError
 	if errors.As(err, &bad) && len(bad.Faults) > 0 {
 		if bad.Why != "" {
 			_, _ = fmt.Fprintf(w, "error: %s\n\n", terminal.EscapeLines(topologies.Redact(bad.Why)))

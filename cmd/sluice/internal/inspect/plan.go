@@ -18,7 +18,7 @@ import (
 )
 
 // ShowOutcome writes the plan as data and what there is to say as remarks.
-func ShowOutcome(cmd *cobra.Command, form string, d admin.Definition, o admin.Outcome) error {
+func ShowOutcome(cmd *cobra.Command, form string, d deploy.Definition, o admin.Outcome) error {
 	if form == "json" {
 		return cli.WriteJSON(cmd.OutOrStdout(), o)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/deploy"
 )
 
 const (
@@ -170,11 +171,11 @@ func (s Stops) status(node string) (admin.Status, error) {
 	return status, err
 }
 
-func (s Stops) deployedOn(node admin.Status) admin.Deployed {
+func (s Stops) deployedOn(node admin.Status) deploy.Deployed {
 	for _, d := range node.Deployed {
 		if d.Name == s.topology {
 			return d
 		}
 	}
-	return admin.Deployed{}
+	return deploy.Deployed{}
 }

@@ -17,11 +17,12 @@ import (
 	"github.com/sluicehq/sluice/internal/kafka/brokerid"
 	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/deploy"
 )
 
 // description is a topology with the state of its agents.
 type description struct {
-	admin.Deployed
+	deploy.Deployed
 	asked       string         // the node that tells this
 	AgentStatus []agent.Status `json:"agentStatus"`
 	Ledger      agent.Ledger   `json:"ledger"`

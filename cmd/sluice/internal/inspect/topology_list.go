@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/deploy"
 )
 
 // listWidth bounds a cell that lists names, so that a row with a name of 14 characters fits 80 columns.
@@ -43,8 +44,8 @@ func PrintTopologyList(cmd *cobra.Command, c *admin.Client, form string) error {
 }
 
 // addHostFailures gives each topology one host's refusal, and one host's failing component.
-func addHostFailures(ctx context.Context, c *admin.Client, deployed []admin.Deployed) error {
-	if !slices.ContainsFunc(deployed, func(d admin.Deployed) bool { return len(d.Selectors) > 0 }) {
+func addHostFailures(ctx context.Context, c *admin.Client, deployed []deploy.Deployed) error {
+	if !slices.ContainsFunc(deployed, func(d deploy.Deployed) bool { return len(d.Selectors) > 0 }) {
 		return nil
 	}
 	f, err := c.Fleet(ctx, admin.FleetQuery{})
@@ -108,7 +109,7 @@ func brief(names []string, noun string) string {
 
 // nodesOf says where the agents of a topology run: "n1,n3", "role=web", or "2 of 3 alive".
 // What the cluster does not keep runs on the node that was asked.
-func nodesOf(d admin.Deployed, asked string) string {
+func nodesOf(d deploy.Deployed, asked string) string {
 	if d.Version == 0 && len(d.Agents) > 0 {
 		return brief([]string{asked}, "node")
 	}

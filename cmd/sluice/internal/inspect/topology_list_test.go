@@ -9,19 +9,20 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/deploy"
 )
 
 func TestTopologyListFitsATerminalAndBeginsWithWhatFails(t *testing.T) {
-	large := admin.Deployed{
+	large := deploy.Deployed{
 		Name: "access-logs", Version: 1, Since: time.Now().Add(-500 * time.Hour), Files: []string{"/etc/sluice/topologies/access-logs.yaml"},
-		Nodes: map[string][]admin.Host{},
+		Nodes: map[string][]deploy.Host{},
 	}
 	for i := range 33 {
 		name := fmt.Sprint("collector-", i)
-		large.Agents, large.Nodes[name] = append(large.Agents, name), []admin.Host{{Name: fmt.Sprint("broker-", i%3), State: "alive"}}
+		large.Agents, large.Nodes[name] = append(large.Agents, name), []deploy.Host{{Name: fmt.Sprint("broker-", i%3), State: "alive"}}
 	}
 	var out strings.Builder
-	if err := writeTopologyList(&out, admin.Status{Deployed: []admin.Deployed{large, {Name: "shop", ReloadError: "bad\x1b[2J port"}}}); err != nil {
+	if err := writeTopologyList(&out, admin.Status{Deployed: []deploy.Deployed{large, {Name: "shop", ReloadError: "bad\x1b[2J port"}}}); err != nil {
 		t.Fatal(err)
 	}
 	lines := strings.Split(out.String(), "\n")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
@@ -116,12 +117,12 @@ func WithDefinition(cmd *cobra.Command) *DefinitionFlags {
 	return f
 }
 
-func (f *DefinitionFlags) Read(paths ...string) (admin.Definition, error) {
+func (f *DefinitionFlags) Read(paths ...string) (deploy.Definition, error) {
 	properties, err := cli.ParseProperties(f.properties)
 	if err != nil {
-		return admin.Definition{}, err
+		return deploy.Definition{}, err
 	}
-	d, err := admin.ReadDefinition(admin.Definition{Name: f.name, Agent: f.agent, Lenient: f.Lenient,
+	d, err := deploy.ReadDefinition(deploy.Definition{Name: f.name, Agent: f.agent, Lenient: f.Lenient,
 		Compat: f.Compat, Properties: properties}, paths...)
 	if err != nil {
 		return d, &cli.ExitError{Code: cli.ExitConfig, Err: err}

@@ -13,13 +13,14 @@ import (
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/load"
 )
 
 // ReadFor is Read for a deployment through c. Unless --as names the topology, it checks the name
 // against what is deployed.
-func (f *DefinitionFlags) ReadFor(cmd *cobra.Command, c *admin.Client, paths ...string) (admin.Definition, error) {
+func (f *DefinitionFlags) ReadFor(cmd *cobra.Command, c *admin.Client, paths ...string) (deploy.Definition, error) {
 	d, err := f.Read(paths...)
 	if err != nil {
 		return d, err
@@ -31,7 +32,7 @@ func (f *DefinitionFlags) ReadFor(cmd *cobra.Command, c *admin.Client, paths ...
 		return d, nil
 	}
 	list, err := c.Topologies(cmd.Context())
-	if err == nil && !slices.ContainsFunc(list, func(other admin.Deployed) bool {
+	if err == nil && !slices.ContainsFunc(list, func(other deploy.Deployed) bool {
 		return other.Name == base && (declared != "" || !sameFiles(other.Files, d.Paths))
 	}) {
 		return d, nil // the list is enough, and reading a definition is audited
@@ -57,10 +58,10 @@ func (f *DefinitionFlags) ReadFor(cmd *cobra.Command, c *admin.Client, paths ...
 	return d, nil
 }
 
-func definitionOf(ctx context.Context, c *admin.Client, name string) (_ admin.Definition, found bool, _ error) {
+func definitionOf(ctx context.Context, c *admin.Client, name string) (_ deploy.Definition, found bool, _ error) {
 	source, err := c.TopologySource(ctx, name)
 	if errors.Is(err, admin.ErrNotFound) {
-		return admin.Definition{}, false, nil
+		return deploy.Definition{}, false, nil
 	}
 	return source.Definition, err == nil, err
 }
@@ -84,7 +85,7 @@ func sameFiles(deployed, next []string) bool {
 	return next[0] == path || !filepath.IsAbs(path) && strings.HasSuffix(next[0], string(filepath.Separator)+path)
 }
 
-func originOf(d admin.Definition) string {
+func originOf(d deploy.Definition) string {
 	if len(d.Paths) == 0 {
 		return "the admin API"
 	}
@@ -92,9 +93,9 @@ func originOf(d admin.Definition) string {
 }
 
 // related reads both in this process's environment, so a reference that only the node can resolve is the same in both.
-func related(deployed, next admin.Definition) bool {
+func related(deployed, next deploy.Definition) bool {
 	var both []*topologies.Topology
-	for _, d := range []admin.Definition{deployed, next} {
+	for _, d := range []deploy.Definition{deployed, next} {
 		d.Lenient = true
 		files, options := d.Inputs(false)
 		t, _, err := load.Read(files, load.Options{Options: options})

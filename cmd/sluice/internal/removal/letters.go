@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/deploy"
 )
 
 const (
@@ -73,7 +74,7 @@ func StatusVia(c *admin.Client) func(context.Context, string) (admin.Status, err
 // runsDeployedAgents ignores the agents of the node's own files, which a removal does not stop.
 func runsDeployedAgents(s admin.Status) bool {
 	for _, a := range s.Agents {
-		if slices.ContainsFunc(s.Deployed, func(d admin.Deployed) bool { return d.Name == a.Topology && len(d.Nodes[a.Name]) > 0 }) {
+		if slices.ContainsFunc(s.Deployed, func(d deploy.Deployed) bool { return d.Name == a.Topology && len(d.Nodes[a.Name]) > 0 }) {
 			return true
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/remoteconf"
 	"github.com/sluicehq/sluice/internal/text/plural"
-	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/flume"
 	"github.com/sluicehq/sluice/topologies/javaclass"
@@ -29,8 +29,8 @@ type Flags struct {
 	Java                     javaclass.Settings
 }
 
-func AsFlume(w io.Writer, form string, base admin.Definition, f *Flags) error {
-	d, err := admin.ReadDefinition(base, f.AsFlume)
+func AsFlume(w io.Writer, form string, base deploy.Definition, f *Flags) error {
+	d, err := deploy.ReadDefinition(base, f.AsFlume)
 	if err != nil {
 		return &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}
@@ -44,12 +44,12 @@ type Result struct {
 	Agents  []string           `json:"agents"` // that would run
 	Faults  []topologies.Fault `json:"faults"`
 	Targets []Target           `json:"targets,omitzero"` // nil without --connect
-	Def     admin.Definition   `json:"-"`
+	Def     deploy.Definition  `json:"-"`
 
 	server *config.ServerProperties // nil for a topology
 }
 
-func Files(ctx context.Context, w io.Writer, form string, base admin.Definition, f *Flags, paths []string) error {
+func Files(ctx context.Context, w io.Writer, form string, base deploy.Definition, f *Flags, paths []string) error {
 	bad, unreachable := false, false
 	results := []Result{}
 	if f.Remote.ZooKeeper != "" {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/flume"
 	"github.com/sluicehq/sluice/topologies/load"
@@ -44,7 +45,7 @@ func (h *Harness) deploy(ctx context.Context) error {
 	if err := h.awaitCluster(ctx); err != nil {
 		return err
 	}
-	definition, err := admin.ReadDefinition(admin.Definition{}, h.File)
+	definition, err := deploy.ReadDefinition(deploy.Definition{}, h.File)
 	if err != nil {
 		return err
 	}
@@ -110,8 +111,8 @@ func typePosition(c *topologies.Component) topologies.Pos {
 
 // relocate moves a node's diagnostics from the rewritten file, which the user has never
 // seen, to the same properties in the user's.
-func (h *Harness) relocate(err error, deployed admin.Definition) error {
-	var bad *admin.ConfigError
+func (h *Harness) relocate(err error, deployed deploy.Definition) error {
+	var bad *deploy.ConfigError
 	if !errors.As(err, &bad) {
 		return err
 	}
@@ -131,7 +132,7 @@ func (h *Harness) relocate(err error, deployed admin.Definition) error {
 }
 
 // places maps the lines of the rewritten topology to those of the user's.
-func (h *Harness) places(deployed admin.Definition) map[int]topologies.Pos {
+func (h *Harness) places(deployed deploy.Definition) map[int]topologies.Pos {
 	places := map[int]topologies.Pos{}
 	file := deployed.Files[0]
 	rewritten, _, err := load.Read([]flume.File{{Name: file.Name, Data: []byte(file.Text)}}, load.Options{})

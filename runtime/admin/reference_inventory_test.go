@@ -1,8 +1,0 @@
-package admin
-
-var _ = describe(map[string]routeDoc{
-	"GET /api/v1/cluster/inventory": {
-		summary:  "The cluster's lineage, its fence, and a digest of each item that its copies carry.",
-		response: Inventory{}, errors: "404 the node serves no topics; 503 the controller or a coordinator does not answer",
-	},
-})

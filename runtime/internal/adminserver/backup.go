@@ -1,0 +1,68 @@
+package adminserver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/sluicehq/sluice/internal/encoding/sparse"
+	"github.com/sluicehq/sluice/runtime/admin"
+)
+
+const backupPath = "/api/v1/backup"
+
+// backupHolesHeader is "true" if the client reads backups with holes. Earlier releases do not.
+const backupHolesHeader = "Sluice-Backup-Holes"
+
+// backupStall is how long a client may take to read one record of a backup, 1 MiB or so.
+// A stalled backup would keep deleted segments on disk.
+const backupStall = time.Minute
+
+// backup streams a backup. It is served only on the Unix socket, which only the node's
+// user can open: any local user can reach the TCP port.
+func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
+	switch {
+	case !isLocal(r):
+		refuse(w, http.StatusForbidden, errors.New("backups are served only on the node's Unix socket: run sluice backup DIR FILE on its machine, as its user"))
+		return
+	case s.o.Backup == nil:
+		refuse(w, http.StatusNotFound, fmt.Errorf("backups: %w", admin.ErrNotFound))
+		return
+	}
+	control := http.NewResponseController(w)
+	_ = control.SetReadDeadline(time.Time{}) // the server's read timeout would cancel the request
+	w.Header().Set("Content-Type", "application/octet-stream")
+	w.Header().Set("Connection", "close")
+	// A stalled client must not hold up a node that stops.
+	defer context.AfterFunc(s.closing, func() { _ = control.SetWriteDeadline(time.Now()) })()
+	out := io.Writer(stallWriter{s.closing, w, control})
+	if r.Header.Get(backupHolesHeader) != "true" {
+		out = sparse.Dense{Writer: out}
+	}
+	began := time.Now()
+	if err := s.o.Backup(r.Context(), out); err != nil {
+		s.o.Log.Warn("backup failed", "err", err)
+		return
+	}
+	s.o.Log.Info("backup sent", "took", time.Since(began).Round(time.Millisecond))
+}
+
+// stallWriter gives each write backupStall to complete, and refuses it once closing is done.
+type stallWriter struct {
+	closing context.Context
+	w       io.Writer
+	control *http.ResponseController
+}
+
+func (s stallWriter) Write(b []byte) (int, error) {
+	if err := s.control.SetWriteDeadline(time.Now().Add(backupStall)); err != nil {
+		return 0, err
+	}
+	if s.closing.Err() != nil { // checked after the deadline is set, which may have undone the server's
+		return 0, admin.ErrDraining
+	}
+	return s.w.Write(b)
+}

@@ -1,0 +1,102 @@
+package adminserver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/deploy"
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+	"github.com/sluicehq/sluice/runtime/internal/security/httpauth"
+)
+
+const (
+	disksPath       = "/api/v1/disks"
+	localDisksPath  = disksPath + "?local=true"
+	drainDiskPath   = "/api/v1/disk/drain"
+	removeDiskPath  = "/api/v1/disk/remove"
+	replaceDiskPath = "/api/v1/disk/replace"
+	// disksTimeout is how long a list waits for another node.
+	disksTimeout = 5 * time.Second
+)
+
+// diskAPI has the handlers for disks.
+type diskAPI struct{ o *Options }
+
+func (a diskAPI) routes() []route {
+	return []route{
+		{"GET " + disksPath, httpauth.Reader, toDescribeDisks, a.list},
+		{"POST " + drainDiskPath, httpauth.Admin, toAlterDisks, command(a.drain)},
+		{"POST " + removeDiskPath, httpauth.Admin, toAlterDisks, command(a.remove)},
+		{"POST " + replaceDiskPath, httpauth.Admin, toAlterDisks, command(a.replace)},
+	}
+}
+
+func (a diskAPI) list(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Query().Get("local") == "true" {
+		conclude(w, admin.DiskList{Disks: a.local()}, nil)
+		return
+	}
+	list := admin.DiskList{Disks: []admin.Disk{}, Unanswered: map[string]string{}}
+	request := peerhttp.Request{Caller: peerhttp.AsNode, Path: localDisksPath}
+	for _, reply := range peerhttp.AskAll[admin.DiskList](r.Context(), a.o.Peers, disksTimeout, request) {
+		disks, err := reply.Value.Disks, reply.Err
+		if refusal, ok := errors.AsType[*peerhttp.StatusError](err); ok && refusal.Status == http.StatusNotFound {
+			disks, err = a.ofOlderRelease(r.Context(), reply.Node)
+		}
+		if err != nil {
+			list.Unanswered[reply.Node.Name] = err.Error()
+			continue
+		}
+		list.Disks = append(list.Disks, disks...)
+	}
+	conclude(w, list, nil)
+}
+
+func (a diskAPI) local() []admin.Disk {
+	status := a.o.Reporter.BriefStatus()
+	if b := a.o.Broker(); b != nil {
+		return disksOf(status.Node, b.LogDirs.Describe(nil))
+	}
+	disk := onlyDiskOf(status)
+	disk.SizeBytes = a.o.Reporter.Details().VolumeBytes
+	return []admin.Disk{disk}
+}
+
+func (a diskAPI) ofOlderRelease(ctx context.Context, node peerhttp.Member) ([]admin.Disk, error) {
+	request := peerhttp.Request{Caller: peerhttp.AsNode, Path: "/api/v1/status"}
+	reply := peerhttp.AskEach[admin.Status](ctx, a.o.Peers, []peerhttp.Member{node}, disksTimeout, request)[0]
+	return []admin.Disk{onlyDiskOf(reply.Value)}, reply.Err
+}
+
+func (a diskAPI) drain(_ context.Context, q admin.DrainDisk) error {
+	return a.change(func(dirs *broker.LogDirs) error { return dirs.Drain(q.Dir, !q.Undo) })
+}
+
+func (a diskAPI) remove(_ context.Context, q admin.RemoveDisk) error {
+	return a.change(func(dirs *broker.LogDirs) error { return dirs.Remove(q.Dir) })
+}
+
+func (a diskAPI) replace(_ context.Context, q admin.ReplaceDisk) error {
+	return a.change(func(dirs *broker.LogDirs) error { return dirs.Replace(q.Dir) })
+}
+
+func (a diskAPI) change(do func(*broker.LogDirs) error) error {
+	b := a.o.Broker()
+	if b == nil {
+		return fmt.Errorf("%w: this node serves no topics, or is still starting", admin.ErrNotFound)
+	}
+	switch err := do(b.LogDirs); {
+	case errors.Is(err, persistence.ErrUnknownDisk):
+		return admin.NewError(fmt.Sprintf("%v; it has %s", err, strings.Join(b.LogDirs.Paths(), ", ")), admin.ErrNotFound)
+	case err != nil:
+		return admin.NewError(err.Error(), deploy.ErrConflict)
+	}
+	return nil
+}
