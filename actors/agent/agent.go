@@ -28,6 +28,12 @@ import (
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
+// Kinds are the built-in sources and sinks, from actors/source/builtin and actors/sink/builtin.
+type Kinds struct {
+	Sources source.Kinds
+	Sinks   sink.Kinds
+}
+
 // Env is what an agent gets from its node.
 type Env struct {
 	Topology  string // the definition it belongs to
@@ -37,8 +43,10 @@ type Env struct {
 	Dir       string // of the node; the agent keeps its small files below
 	AllowExec bool
 	Fatal     func(error) // ends the node
-	// Topics are those of the node; nil: it serves none.
-	Topics sink.Topics
+	Kinds     Kinds
+	// IsOwnCluster reports whether Kafka servers, host:port with commas, are nodes of the cluster
+	// that the kafka sinks in Kinds write to directly. It is nil if there is none.
+	IsOwnCluster func(servers string) bool
 	// Cluster is where Kafka clients reach the node, host:port; "" where they do not.
 	Cluster string
 	// Lineage returns that of the cluster. It may be nil.
@@ -183,11 +191,11 @@ func (g *Agent) Definition() *topologies.Agent {
 
 // change runs wanted, and the removed channels that still drain. Under changing.
 func (g *Agent) change(ctx context.Context, wanted *topologies.Agent) error {
-	if err := check(wanted); err != nil {
+	if err := g.env.Kinds.checkKnown(wanted); err != nil {
 		return err
 	}
-	if g.env.Topics != nil {
-		if err := topologies.CheckKafkaLoops(wanted, g.env.Topics.Here); err != nil {
+	if g.env.IsOwnCluster != nil {
+		if err := topologies.CheckKafkaLoops(wanted, g.env.IsOwnCluster); err != nil {
 			return err
 		}
 	}
@@ -262,8 +270,8 @@ func (g *Agent) awaitOpen(ctx context.Context, sources []source.Ref) {
 	}
 }
 
-// check says what of a cannot run at all.
-func check(a *topologies.Agent) error {
+// checkKnown says what of a cannot run at all.
+func (k Kinds) checkKnown(a *topologies.Agent) error {
 	var errs []error
 	refuse := func(c topologies.Component, what string) {
 		name := ""
@@ -273,12 +281,12 @@ func check(a *topologies.Agent) error {
 		errs = append(errs, fmt.Errorf("%s: %s %s: type %q cannot run", c.Pos, what, c.Name, name))
 	}
 	for _, c := range a.Sources {
-		if c.Kind == nil || c.Kind.Factory == nil && !source.Known(c.Kind.Name) {
+		if !k.Sources.Has(c.Kind) {
 			refuse(c, "source")
 		}
 	}
 	for _, c := range a.Sinks {
-		if c.Kind == nil || c.Kind.Factory == nil && !sink.Known(c.Kind.Name) {
+		if !k.Sinks.Has(c.Kind) {
 			refuse(c, "sink")
 		}
 	}

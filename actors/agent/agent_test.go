@@ -11,6 +11,8 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/internal/channeltest"
+	sinks "github.com/sluicehq/sluice/actors/sink/builtin"
+	sources "github.com/sluicehq/sluice/actors/source/builtin"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/testing/peers"
 	"github.com/sluicehq/sluice/internal/testing/tier"
@@ -18,6 +20,8 @@ import (
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/flume"
 )
+
+var builtIn = agent.Kinds{Sources: sources.Kinds(), Sinks: sinks.Kinds(nil)}
 
 func TestMain(m *testing.M) {
 	persistence.MaybeStoreCheck()
@@ -69,6 +73,7 @@ func mkdir(t *testing.T, path string) {
 func start(t *testing.T, n *channeltest.Node, a *topologies.Agent) *agent.Agent {
 	t.Helper()
 	g, err := agent.Start(t.Context(), agent.Env{
+		Kinds:    builtIn,
 		Topology: "test", Store: n.Store, Tree: n.Tree, Log: n.Log, Dir: n.Dir, AllowExec: true, Fatal: func(err error) { t.Error(err) },
 	}, a)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/sink"
+	sinkapi "github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/tap"
 	"github.com/sluicehq/sluice/persistence"
@@ -319,7 +320,7 @@ func (p *sinkPart) add(g *Agent, next *topologies.Agent, c *topologies.Component
 			Agent: g.name, Name: c.Name, Compat: next.Compat, Store: g.env.Store, Tree: g.env.Tree,
 			Log:         g.env.Log.With("agent", g.name),
 			Fatal:       g.env.Fatal,
-			Topics:      g.topics(),
+			Kinds:       g.env.Kinds.Sinks,
 			Schemas:     g.env.Schemas,
 			DeadLetters: dead.Path(), DeadLetterQueue: dead,
 			Staging: g.stagingDir(), Scratch: g.scratchDir(), AgentIdentity: g.identity,
@@ -336,7 +337,7 @@ func (p *sinkPart) add(g *Agent, next *topologies.Agent, c *topologies.Component
 	p.spec.Members = append(p.spec.Members, &sink.Member{
 		Name: c.Name, Settings: c.Settings, Channel: from, Batch: batch, DeadLetterAfter: c.Settings.Int("deadLetter.afterFailures"),
 		Identity: c.Identity,
-		Counters: sink.Counters{Lost: lost},
+		Counters: sinkapi.Counters{Lost: lost},
 		Tap:      g.tapPoint(kinds.Sink, c, tap.In),
 		Replays:  g.replays(next, c.Channels[0]),
 		Sole:     sole(next, c) && from.Placed() && from.Topic() == nil, // partitions interleave differently each time
@@ -361,7 +362,7 @@ func (g *Agent) sourceSpec(next *topologies.Agent, c *topologies.Component) *sou
 		// A request or call has one answer, and netcat tries a refused batch again line
 		// by line: none may be stored in part. A custom kind is promised the same.
 		Whole: c.Kind.Factory != nil || c.Kind.Has(kinds.AtomicPuts),
-		Store: g.env.Store, Tree: g.env.Tree,
+		Kinds: g.env.Kinds.Sources, Store: g.env.Store, Tree: g.env.Tree,
 		Log: g.env.Log.With("agent", g.name, "source", c.Name),
 
 		DeadLetters: dead.Path(), DeadLetterQueue: dead,

@@ -8,14 +8,13 @@ import (
 
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/sink"
-	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/topologies"
 )
 
 // Check says which components of t would refuse their settings when they start, so
 // that a configuration is refused before anything is stopped for it. known are the
 // faults that were found already: where one of them is an error, no more is said.
-func Check(t *topologies.Topology, known []topologies.Fault) []topologies.Fault {
+func (k Kinds) Check(t *topologies.Topology, known []topologies.Fault) []topologies.Fault {
 	c := checker{told: map[remark]bool{}}
 	for _, f := range known {
 		if f.Severity == topologies.Error {
@@ -27,12 +26,12 @@ func Check(t *topologies.Topology, known []topologies.Fault) []topologies.Fault 
 		for i := range c.agent.Sources {
 			s := &c.agent.Sources[i]
 			settings := s.Settings.Afresh()
-			c.note(s.Pos, settings, source.Check(settings, s.Channels, c.agent.Compat)...)
+			c.note(s.Pos, settings, k.Sources.Check(settings, s.Channels, c.agent.Compat)...)
 		}
 		for i := range c.agent.Sinks {
 			s := &c.agent.Sinks[i]
 			settings := s.Settings.Afresh()
-			c.note(s.Pos, settings, sink.Check(settings, c.agent.Compat))
+			c.note(s.Pos, settings, k.Sinks.Check(settings, c.agent.Compat))
 		}
 		c.checkChannels()
 		c.checkKafka()

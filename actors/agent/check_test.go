@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/topologies/flume"
 	"github.com/sluicehq/sluice/topologies/load"
 )
@@ -106,7 +105,7 @@ func wantFaults(t *testing.T, conf string, want ...string) {
 		t.Fatal(err)
 	}
 	var got []string
-	for _, f := range agent.Check(topology, known) {
+	for _, f := range builtIn.Check(topology, known) {
 		got = append(got, fmt.Sprintf("%d %s", f.Pos.Line, f.Severity))
 	}
 	slices.Sort(got)

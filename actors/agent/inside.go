@@ -4,7 +4,6 @@ import (
 	"net"
 
 	"github.com/sluicehq/sluice/actors/channel"
-	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
@@ -32,12 +31,4 @@ func (g *Agent) insideFor(kind, name string) clientprops.Inside {
 // insideOf is insideFor with the component's own consumer group, for which it needs no ACL.
 func (g *Agent) insideOf(c *topologies.Component) clientprops.Inside {
 	return channel.WithPrivate(g.insideFor(string(c.Kind.Category), c.Name), "", c.OwnGroup())
-}
-
-// topics is Env.Topics for the agent's sinks, which ACLs know by the agent's name.
-func (g *Agent) topics() sink.Topics {
-	if topics, ok := g.env.Topics.(interface{ ForAgent(name string) sink.Topics }); ok {
-		return topics.ForAgent(g.name)
-	}
-	return g.env.Topics
 }

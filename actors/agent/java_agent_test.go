@@ -56,7 +56,7 @@ func runAgentIn(t *testing.T, cluster, lines string) *running {
 	if a := read.Topology.Agents[0]; len(a.Sources) == 0 && cluster == "" {
 		t.Fatal(read.Faults)
 	}
-	env := agent.Env{Topology: "test", Cluster: cluster, Store: r.node.Store, Tree: r.node.Tree, Dir: r.node.Dir, AllowExec: true, Fatal: func(err error) { t.Error(err) }}
+	env := agent.Env{Kinds: builtIn, Topology: "test", Cluster: cluster, Store: r.node.Store, Tree: r.node.Tree, Dir: r.node.Dir, AllowExec: true, Fatal: func(err error) { t.Error(err) }}
 	env.Log, r.log = newLog(t)
 	if r.Agent, err = agent.Start(t.Context(), env, &read.Topology.Agents[0]); err != nil {
 		t.Fatal(err)

@@ -45,6 +45,7 @@ func (r *renamer) run(a *topologies.Agent) {
 			r.Handover(r.t.Context())
 		}
 		r.Agent, err = agent.Start(r.t.Context(), agent.Env{
+			Kinds: builtIn,
 			Store: r.Store, Tree: r.Tree, Log: r.Log, Dir: r.Dir, Identities: r.identities, Fatal: func(err error) { r.t.Error(err) },
 		}, &claimed.Agents[0])
 	}

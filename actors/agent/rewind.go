@@ -15,7 +15,7 @@ import (
 )
 
 // Rewind moves the positions of a source of a, which does not run. dir is the directory of store.
-func Rewind(ctx context.Context, store *persistence.Store, dir string, a *topologies.Agent, name string, r rewind.Request) ([]rewind.Move, error) {
+func Rewind(ctx context.Context, sources source.Kinds, store *persistence.Store, dir string, a *topologies.Agent, name string, r rewind.Request) ([]rewind.Move, error) {
 	a, err := OpenIdentities(dir, nil).byName(a)
 	if err != nil {
 		return nil, err
@@ -34,7 +34,7 @@ func Rewind(ctx context.Context, store *persistence.Store, dir string, a *topolo
 	spec := &source.Spec{
 		Agent: a.Name, Name: c.Name, Settings: stopped.sourceSettings(c), Compat: a.Compat,
 		Dir: filepath.Join(dir, "agents", a.StateName(), c.StateName()), AgentIdentity: a.Identity, Identity: c.Identity,
-		Store: store, Log: slog.New(slog.DiscardHandler),
+		Kinds: sources, Store: store, Log: slog.New(slog.DiscardHandler),
 	}
 	moves, err := spec.Rewind(ctx, required, r)
 	if err != nil {

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/internal/pipeline/stopreport"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -15,7 +14,7 @@ import (
 // It follows findLeft. Under mu.
 func (g *Agent) holdRowFiles() (unpublished error) {
 	events, example := map[string]int64{}, map[string]string{}
-	err := sink.EachRowFile(g.env.Store, g.StateName(), func(state, location string, n int64) {
+	err := g.env.Kinds.Sinks.EachRowFile(g.env.Store, g.StateName(), func(state, location string, n int64) {
 		if g.halted || g.uploader(state) == nil {
 			events[state] += n
 			example[state] = location

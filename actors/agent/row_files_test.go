@@ -33,6 +33,7 @@ a1.sinks.k1.hdfs.path = file://` + out
 	defer n.Close()
 	var reported error
 	g, err := agent.Start(t.Context(), agent.Env{
+		Kinds:    builtIn,
 		Topology: "test", Store: n.Store, Tree: n.Tree, Log: n.Log, Dir: n.Dir, Fatal: func(err error) { t.Error(err) }, Lost: func(err error) { reported = err },
 	}, defined(t, out, conf))
 	must(err)

@@ -42,7 +42,7 @@ func (g *Agent) staged() (stagedEvents, error) {
 		if !dir.IsDir() {
 			continue
 		}
-		events, readErr := sink.StagedEvents(g.env.Store, g.StateName(), dir.Name(), filepath.Join(g.stagingDir(), dir.Name()))
+		events, readErr := g.env.Kinds.Sinks.StagedEvents(g.env.Store, g.StateName(), dir.Name(), filepath.Join(g.stagingDir(), dir.Name()))
 		if err = errors.Join(err, readErr); events > 0 {
 			counts[dir.Name()] = events
 		}

@@ -8,23 +8,21 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/channel"
-	"github.com/sluicehq/sluice/actors/sink"
-	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // Verify tries the remote target of c, a component of a, without moving an event. It says
 // what that has shown and what it has not. The error is errors.ErrUnsupported if c has none.
-func Verify(ctx context.Context, a *topologies.Agent, c *topologies.Component) (checked, unchecked string, err error) {
+func (k Kinds) Verify(ctx context.Context, a *topologies.Agent, c *topologies.Component) (checked, unchecked string, err error) {
 	c = new(*c)
 	c.Settings = c.SettingsWithGroup()
 	switch {
 	case c.Kind == nil:
 	case c.Kind.Category == kinds.Source:
-		return source.Verify(ctx, a.Name, c, a.Compat)
+		return k.Sources.Verify(ctx, a.Name, c, a.Compat)
 	case c.Kind.Category == kinds.Sink:
-		return sink.Verify(ctx, a.Name, c, a.Compat)
+		return k.Sinks.Verify(ctx, a.Name, c, a.Compat)
 	case isKafka(c):
 		return verifyKafkaChannel(ctx, a, c)
 	}

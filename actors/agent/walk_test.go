@@ -259,7 +259,7 @@ func (w *walk) validated(conf map[string]string) *topologies.Agent {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	faults = append(faults, agent.Check(topology, faults)...)
+	faults = append(faults, builtIn.Check(topology, faults)...)
 	if len(topology.Agents) == 0 || topologies.Failed(faults, topology.Agents[0].Name) {
 		return nil
 	}
@@ -268,6 +268,7 @@ func (w *walk) validated(conf map[string]string) *topologies.Agent {
 
 func (w *walk) start(a *topologies.Agent) (*agent.Agent, error) {
 	return agent.Start(w.t.Context(), agent.Env{
+		Kinds: builtIn,
 		Store: w.node.Store, Tree: w.node.Tree, Log: slog.New(slog.DiscardHandler), Dir: w.node.Dir, AllowExec: true,
 		Fatal: func(err error) { w.t.Error(err) },
 	}, a)

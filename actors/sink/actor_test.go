@@ -36,7 +36,7 @@ type played struct {
 	closed  func()
 }
 
-func (p *played) Deliver(_ context.Context, b *sink.Batch) error {
+func (p *played) Deliver(_ context.Context, b *api.Batch) error {
 	return p.deliver(p.env, bodiesOf(b))
 }
 
@@ -47,7 +47,7 @@ func (p *played) Close() error {
 	return nil
 }
 
-func bodiesOf(b *sink.Batch) (bodies []string) {
+func bodiesOf(b *api.Batch) (bodies []string) {
 	_ = b.Each(func(s *record.Slab, i int) error {
 		bodies = append(bodies, string(s.Body(i)))
 		return nil
@@ -86,7 +86,7 @@ type reel struct {
 	new bool
 }
 
-func (r *reel) Deliver(_ context.Context, b *sink.Batch) error {
+func (r *reel) Deliver(_ context.Context, b *api.Batch) error {
 	r.f.mu.Lock()
 	defer r.f.mu.Unlock()
 	r.f.records = append(r.f.records, bodiesOf(b)...)
@@ -101,7 +101,7 @@ func (r *reel) Close() error {
 	return nil
 }
 
-func (r *reel) Pending() sink.Pending {
+func (r *reel) Pending() api.Pending {
 	if !r.new {
 		return nil
 	}
@@ -116,13 +116,13 @@ type length struct {
 	n int
 }
 
-func (l *length) Sync() (sink.State, error) {
+func (l *length) Sync() (api.State, error) {
 	if l.f.sync != nil {
 		if err := l.f.sync(); err != nil {
 			return nil, err
 		}
 	}
-	return sink.State{"length": []byte(strconv.Itoa(l.n))}, nil
+	return api.State{"length": []byte(strconv.Itoa(l.n))}, nil
 }
 
 func (l *length) Committed() {}
@@ -131,14 +131,23 @@ func (l *length) Committed() {}
 type stage struct {
 	*channeltest.Node
 	t     *testing.T
-	make  func(env api.Env) (sink.Sink, error)
+	make  func(env api.Env) (api.Sink, error)
 	fatal atomic.Int64
+}
+
+// only is a table with one kind.
+func only(kind string, factory api.Factory) sink.Kinds {
+	return sink.Kinds{Factories: map[string]api.Factory{kind: factory}}
+}
+
+// kinds has the sinks that the test plays, as the kind null.
+func (s *stage) kinds() sink.Kinds {
+	return only("null", func(_ topologies.Settings, env api.Env) (api.Sink, error) { return s.make(env) })
 }
 
 func onStage(t *testing.T, fn func(t *testing.T, s *stage)) {
 	dir := t.TempDir()
 	s := &stage{t: t}
-	defer sink.Replace("null", func(_ topologies.Settings, env api.Env) (sink.Sink, error) { return s.make(env) })()
 	synctest.Test(t, func(t *testing.T) {
 		s.t, s.Node = t, channeltest.Open(t, dir)
 		defer func() {
@@ -168,7 +177,7 @@ func (s *stage) startOver(channels []channel.Ref, processor string, settings map
 	s.t.Helper()
 	spec := &sink.Spec{
 		Agent: "a1", Name: names[0], Processor: processor, Settings: topologies.SettingsOf(kinds.Processor, processor, settings),
-		Store: s.Store, Tree: s.Tree, Log: s.Log, Fatal: func(error) { s.fatal.Add(1) },
+		Kinds: s.kinds(), Store: s.Store, Tree: s.Tree, Log: s.Log, Fatal: func(error) { s.fatal.Add(1) },
 		DeadLetters: filepath.Join(s.Dir, "dead-letters", "k.jsonl"),
 	}
 	if len(names) > 1 {
@@ -224,7 +233,7 @@ func TestADeliveryThatFailsIsTriedLaterAndLater(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		var tries []time.Time
 		var got []string
-		s.make = func(env api.Env) (sink.Sink, error) {
+		s.make = func(env api.Env) (api.Sink, error) {
 			return &played{env: env, deliver: func(_ api.Env, bodies []string) error {
 				if tries = append(tries, time.Now()); len(tries) <= 7 {
 					return errors.New("the server is down")
@@ -270,7 +279,7 @@ func TestASinkThatPanicsStartsAnewAlone(t *testing.T) {
 		t.Run(where, func(t *testing.T) {
 			onStage(t, func(t *testing.T, s *stage) {
 				f := &tape{}
-				s.make = func(env api.Env) (sink.Sink, error) {
+				s.make = func(env api.Env) (api.Sink, error) {
 					r := f.open(env)
 					if f.made > 1 {
 						f.sync = nil
@@ -317,7 +326,7 @@ func TestAFailedSyncEndsTheNode(t *testing.T) {
 	tier.Slow(t)
 	onStage(t, func(t *testing.T, s *stage) {
 		f := &tape{sync: func() error { return errors.New("input/output error") }}
-		s.make = func(env api.Env) (sink.Sink, error) { return f.open(env), nil }
+		s.make = func(env api.Env) (api.Sink, error) { return f.open(env), nil }
 		c := s.channel("file")
 		s.fill(c, 0, 50)
 		r := s.start(c, "default", nil, "k1")
@@ -340,7 +349,7 @@ func TestAFailedSyncEndsTheNode(t *testing.T) {
 func TestASyncWithAnUnavailableStoreRestartsOnlyTheSink(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		f := &tape{sync: func() error { return fmt.Errorf("503: %w", api.ErrUnavailable) }}
-		s.make = func(env api.Env) (sink.Sink, error) {
+		s.make = func(env api.Env) (api.Sink, error) {
 			r := f.open(env)
 			if f.made == 3 {
 				f.sync = nil
@@ -364,7 +373,7 @@ func TestEveryRecordArrivesOnceThoughItsChannelFails(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			onStage(t, func(t *testing.T, s *stage) {
 				f := &tape{}
-				s.make = func(env api.Env) (sink.Sink, error) { return f.open(env), nil }
+				s.make = func(env api.Env) (api.Sink, error) { return f.open(env), nil }
 				c := s.channel(kind)
 				s.start(c, "default", nil, "k1")
 				for round := range 8 {
@@ -398,7 +407,7 @@ func TestNothingIsLostThoughTheDiskStandsStill(t *testing.T) {
 		goOn := make(chan func(), 1)
 		f := &tape{}
 		f.sync = func() error { f.sync = nil; goOn <- s.Stall(); return nil }
-		s.make = func(env api.Env) (sink.Sink, error) { return f.open(env), nil }
+		s.make = func(env api.Env) (api.Sink, error) { return f.open(env), nil }
 		c := s.channel("file")
 		s.fill(c, 0, 10)
 		s.start(c, "default", nil, "k1")
@@ -418,7 +427,7 @@ func TestDeliveringGoesOnWhileACommitWaitsForTheDisk(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		syncs := make(chan bool)
 		f := &tape{sync: func() error { <-syncs; return nil }}
-		s.make = func(env api.Env) (sink.Sink, error) { return f.open(env), nil }
+		s.make = func(env api.Env) (api.Sink, error) { return f.open(env), nil }
 		c := s.channel("file")
 		s.start(c, "default", nil, "k1")
 		s.fill(c, 0, 10)
@@ -448,7 +457,7 @@ type bounded struct {
 	pending, most int
 }
 
-func (b *bounded) Deliver(ctx context.Context, batch *sink.Batch) error {
+func (b *bounded) Deliver(ctx context.Context, batch *api.Batch) error {
 	b.pending += len(bodiesOf(batch))
 	b.most = max(b.most, b.pending)
 	return b.reel.Deliver(ctx, batch)
@@ -456,7 +465,7 @@ func (b *bounded) Deliver(ctx context.Context, batch *sink.Batch) error {
 
 func (b *bounded) Full() bool { return b.pending >= 30 }
 
-func (b *bounded) Pending() sink.Pending {
+func (b *bounded) Pending() api.Pending {
 	b.pending = 0
 	return b.reel.Pending()
 }
@@ -467,7 +476,7 @@ func TestASinkThatIsFullGetsNothingBeforeThatIsHandedOver(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		f := &tape{sync: func() error { <-time.After(time.Second); return nil }}
 		b := &bounded{}
-		s.make = func(env api.Env) (sink.Sink, error) { b.reel = f.open(env); return b, nil }
+		s.make = func(env api.Env) (api.Sink, error) { b.reel = f.open(env); return b, nil }
 		c := s.channel("file")
 		k := s.start(c, "default", nil, "k1")
 		s.fill(c, 0, 500)
@@ -485,7 +494,7 @@ func TestAHaltCommitsWhatIsDelivered(t *testing.T) {
 	tier.Slow(t)
 	onStage(t, func(t *testing.T, s *stage) {
 		f := &tape{}
-		s.make = func(env api.Env) (sink.Sink, error) { return f.open(env), nil }
+		s.make = func(env api.Env) (api.Sink, error) { return f.open(env), nil }
 		c := s.channel("file")
 		r := s.start(c, "default", nil, "k1")
 		s.fill(c, 0, 25)
@@ -507,7 +516,7 @@ func TestAHaltCommitsWhatIsDelivered(t *testing.T) {
 func TestDeadLettersAreOnDiskBeforeTheirRecordsAreDone(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		failures := 1
-		s.make = func(env api.Env) (sink.Sink, error) {
+		s.make = func(env api.Env) (api.Sink, error) {
 			return &tombstones{env: env, fails: &failures}, nil
 		}
 		c := s.channel("file")
@@ -536,7 +545,7 @@ func TestTheLogHearsOfDeadLettersAtMostOnceAMinute(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		var log bytes.Buffer
 		s.Log = slog.New(slog.NewTextHandler(&log, nil))
-		s.make = func(env api.Env) (sink.Sink, error) { return &tombstones{env: env, fails: new(int)}, nil }
+		s.make = func(env api.Env) (api.Sink, error) { return &tombstones{env: env, fails: new(int)}, nil }
 		c := s.channel("file")
 		r := s.start(c, "default", nil, "k1")
 		for i := range 90 { // one of 10 is refused, each second
@@ -561,7 +570,7 @@ type tombstones struct {
 	fails *int
 }
 
-func (s *tombstones) Deliver(_ context.Context, b *sink.Batch) error {
+func (s *tombstones) Deliver(_ context.Context, b *api.Batch) error {
 	err := b.Each(func(slab *record.Slab, i int) error {
 		if strings.HasSuffix(string(slab.Body(i)), "5") {
 			s.env.DeadLetter(slab, i, "size", "does not fit")
@@ -584,7 +593,7 @@ func TestAFailoverGroupUsesTheBestSinkThatWorks(t *testing.T) {
 		var mu sync.Mutex
 		got := map[string]int{}
 		down := map[string]bool{"k2": true}
-		s.make = func(env api.Env) (sink.Sink, error) {
+		s.make = func(env api.Env) (api.Sink, error) {
 			return &played{env: env, deliver: func(env api.Env, bodies []string) error {
 				mu.Lock()
 				defer mu.Unlock()
@@ -630,7 +639,7 @@ func TestALoadBalancingGroupSharesItsBatches(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		var mu sync.Mutex
 		got := map[string]int{}
-		s.make = func(env api.Env) (sink.Sink, error) {
+		s.make = func(env api.Env) (api.Sink, error) {
 			return &played{env: env, deliver: func(env api.Env, bodies []string) error {
 				mu.Lock()
 				defer mu.Unlock()
@@ -660,7 +669,7 @@ func TestALoadBalancingGroupOverSeveralChannelsDrainsThemAll(t *testing.T) {
 	for _, backOff := range []string{"false", "true"} {
 		onStage(t, func(t *testing.T, s *stage) {
 			var down atomic.Bool
-			s.make = func(env api.Env) (sink.Sink, error) {
+			s.make = func(env api.Env) (api.Sink, error) {
 				return &played{env: env, deliver: func(env api.Env, _ []string) error {
 					if env.Name == "k1" && down.Load() {
 						return errors.New("down")
@@ -699,7 +708,7 @@ func (greedy) Most(batch int) int { return batch + 30 }
 func TestASinkMayGetMoreThanItsBatchSize(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		sizes := make(chan int, 100)
-		s.make = func(env api.Env) (sink.Sink, error) {
+		s.make = func(env api.Env) (api.Sink, error) {
 			return greedy{&played{env: env, deliver: func(_ api.Env, bodies []string) error {
 				sizes <- len(bodies)
 				return nil

@@ -64,7 +64,7 @@ func (o *outlet) commit(asker *ask.Asker, p uncommitted) error {
 			return err
 		}
 	}
-	var state State
+	var state api.State
 	if p.part != nil {
 		var err error
 		state, err = p.part.Sync()
@@ -111,7 +111,7 @@ func (o *outlet) fly(c *channel.Commit, p uncommitted) {
 			<-before
 			switch {
 			case errors.Is(err, channel.ErrAbandoned): // by this run, at its end
-				if part, ok := p.part.(Revocable); ok {
+				if part, ok := p.part.(api.Revocable); ok {
 					part.GivenUp()
 				}
 				return nil

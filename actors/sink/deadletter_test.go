@@ -30,7 +30,7 @@ func dlqStart(s *stage, c channel.Ref, after int, limit deadletter.Limit, names 
 	}
 	spec := &sink.Spec{
 		Agent: "a1", Name: "k1", Processor: processor, Settings: topologies.SettingsOf(kinds.Processor, processor, nil),
-		Store: s.Store, Tree: s.Tree, Log: s.Log, DeadLetters: q.Path(), DeadLetterQueue: q,
+		Kinds: s.kinds(), Store: s.Store, Tree: s.Tree, Log: s.Log, DeadLetters: q.Path(), DeadLetterQueue: q,
 	}
 	for _, name := range names {
 		spec.Members = append(spec.Members, &sink.Member{
@@ -59,7 +59,7 @@ func TestDLQOnlyTheFailingEventsOfABatchAreGivenUp(t *testing.T) {
 			bad := []string{"000003", "000004", "000019"}
 			var got []string
 			alone, largest := map[string]int{}, 0
-			s.make = func(env api.Env) (sink.Sink, error) {
+			s.make = func(env api.Env) (api.Sink, error) {
 				return &played{env: env, deliver: func(_ api.Env, bodies []string) error {
 					if slices.ContainsFunc(bodies, func(b string) bool { return slices.Contains(bad, b) }) {
 						alone[strings.Join(bodies, " ")]++
@@ -103,7 +103,7 @@ func TestDLQAnOutageGivesUpEventsSlowlyAndFailoverComesFirst(t *testing.T) {
 		{[]string{"down", "up"}, 1, 0, 0},
 	} {
 		onStage(t, func(t *testing.T, s *stage) {
-			s.make = func(env api.Env) (sink.Sink, error) {
+			s.make = func(env api.Env) (api.Sink, error) {
 				return &played{env: env, deliver: func(env api.Env, _ []string) error {
 					if env.Name == "down" {
 						return errors.New("connection refused")
@@ -127,7 +127,7 @@ func TestDLQAnOutageGivesUpEventsSlowlyAndFailoverComesFirst(t *testing.T) {
 
 func TestDLQAFullQueuePausesItsSinkUntilThereIsRoom(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
-		s.make = func(env api.Env) (sink.Sink, error) { return &tombstones{env: env, fails: new(int)}, nil }
+		s.make = func(env api.Env) (api.Sink, error) { return &tombstones{env: env, fails: new(int)}, nil }
 		c := s.channel("file")
 		s.fill(c, 0, 30)
 		r, q := dlqStart(s, c, 0, deadletter.Limit{MaxBytes: 1}, "k1")

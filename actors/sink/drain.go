@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/internal/deadletter"
 	"github.com/sluicehq/sluice/actors/internal/runloop"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/java"
 	"github.com/sluicehq/sluice/actors/sink/internal/refusal"
 	"github.com/sluicehq/sluice/actors/supervise"
@@ -131,7 +132,7 @@ func (d *drain) turn(ctx context.Context, i int) error {
 		return err
 	}
 	o.Counters.EventDrainAttempt.Add(int64(l.Records))
-	o.batch = Batch{Views: l.Views, Channel: o.Channel.StateName(), First: l.First, Places: l.Places, Origin: l.Origin}
+	o.batch = api.Batch{Views: l.Views, Channel: o.Channel.StateName(), First: l.First, Places: l.Places, Origin: l.Origin}
 	if !o.Channel.Placed() {
 		o.batch.First = -1
 	}
@@ -148,7 +149,7 @@ func (d *drain) turn(ctx context.Context, i int) error {
 		o.shrink.note(l.Records, time.Since(began), err)
 		o.lookahead = lookaheadAfter(l, err)
 	}
-	o.batch = Batch{}
+	o.batch = api.Batch{}
 	l.Release()
 	if err != nil {
 		d.rollBack(ctx, i, l, err)
@@ -346,7 +347,7 @@ func (d *drain) finish() error {
 	d.land(finishMax)
 	var errs []error
 	for _, o := range d.members {
-		switch sink, ok := o.sink.(Abandoner); {
+		switch sink, ok := o.sink.(api.Abandoner); {
 		case o.sink == nil:
 		case o.failure() != nil && ok:
 			sink.Abandon() // what is not committed is not to be finished
@@ -367,7 +368,7 @@ func (d *drain) finish() error {
 func (d *drain) drop() {
 	d.land(0)
 	for _, o := range d.members {
-		if sink, ok := o.sink.(Abandoner); ok {
+		if sink, ok := o.sink.(api.Abandoner); ok {
 			sink.Abandon()
 		}
 		o.real.close()

@@ -23,16 +23,16 @@ type lingering struct {
 func (s *stage) linger(settings topologies.Settings, replays bool, channels ...channel.Ref) *lingering {
 	s.t.Helper()
 	l := new(lingering)
-	defer sink.Replace(settings.Kind().Name, func(topologies.Settings, api.Env) (sink.Sink, error) {
+	counting := only(settings.Kind().Name, func(topologies.Settings, api.Env) (api.Sink, error) {
 		return &played{deliver: func(_ api.Env, bodies []string) error {
 			l.batches.Add(1)
 			l.events.Add(int64(len(bodies)))
 			return nil
 		}}, nil
-	})()
+	})
 	spec := &sink.Spec{
 		Agent: "a1", Name: "g1", Processor: "default", Settings: topologies.SettingsOf(kinds.Processor, "load_balance", nil),
-		Store: s.Store, Tree: s.Tree, Log: s.Log,
+		Kinds: counting, Store: s.Store, Tree: s.Tree, Log: s.Log,
 	}
 	if len(channels) > 1 {
 		spec.Processor = "load_balance"

@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/refusal"
 	"github.com/sluicehq/sluice/internal/testing/tier"
@@ -17,8 +16,8 @@ import (
 var errAllRefused = refusal.Ambiguous{Err: errors.New("status 400")}
 
 // needing makes sinks that refuse every batch without the event good, and send the others to accepted.
-func needing(good string, accepted chan<- []string) func(api.Env) (sink.Sink, error) {
-	return func(env api.Env) (sink.Sink, error) {
+func needing(good string, accepted chan<- []string) func(api.Env) (api.Sink, error) {
+	return func(env api.Env) (api.Sink, error) {
 		return &played{env: env, deliver: func(_ api.Env, bodies []string) error {
 			if !slices.Contains(bodies, good) {
 				return errAllRefused
@@ -60,7 +59,7 @@ func TestOnlyARefusedBatchGrowsAndOnlyUpToALimit(t *testing.T) {
 	for want, failure := range map[int]error{10: errors.New("status 503"), 10_000: errAllRefused} {
 		onStage(t, func(t *testing.T, s *stage) {
 			largest := 0
-			s.make = func(env api.Env) (sink.Sink, error) {
+			s.make = func(env api.Env) (api.Sink, error) {
 				return &played{env: env, deliver: func(_ api.Env, bodies []string) error {
 					largest = max(largest, len(bodies))
 					return failure
@@ -83,8 +82,8 @@ func TestALaterRecordOfATopicJoinsARefusedBatch(t *testing.T) {
 	tier.Long(t)
 	accepted := make(chan []string, 1)
 	build := needing("000040", accepted)
-	defer sink.Replace("hdfs", func(_ topologies.Settings, env api.Env) (sink.Sink, error) { return build(env) })()
 	l := newSerialLake(t)
+	l.hdfs = func(_ topologies.Settings, env api.Env) (api.Sink, error) { return build(env) }
 	l.produce(40)
 	n := l.start()
 	l.until("a batch is refused", func() bool { return n.Counters.EventWriteFail.Load() > 0 })

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/sink/internal/widen"
+	"github.com/sluicehq/sluice/actors/sink/internal/private"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -111,7 +111,7 @@ func (ms *merges) update(change func(*TableMerge)) {
 	}
 }
 
-func (job *TableMerge) finish(merged widen.Merged, err error) {
+func (job *TableMerge) finish(merged private.Merged, err error) {
 	job.State, job.Files, job.Values, job.Finished = MergeDone, merged.Files, merged.Values, time.Now()
 	if err != nil {
 		job.State, job.Error = MergeFailed, topologies.Redact(err.Error())
@@ -125,7 +125,7 @@ func (ms *merges) setRunning(running bool) {
 	ms.running = running
 	ms.waiting.Store(false)
 	if job := ms.unfinished(); job != nil {
-		job.finish(widen.Merged{}, errMergeStopped)
+		job.finish(private.Merged{}, errMergeStopped)
 	}
 }
 
@@ -164,16 +164,16 @@ func (d *drain) runMerges(ctx context.Context) {
 	}
 }
 
-func (o *outlet) merge(ctx context.Context, column string) (widen.Merged, error) {
-	merger, ok := o.sink.(widen.Merger)
+func (o *outlet) merge(ctx context.Context, column string) (private.Merged, error) {
+	merger, ok := o.sink.(private.Merger)
 	switch {
 	case o.sink == nil:
-		return widen.Merged{}, errMergeNoRun
+		return private.Merged{}, errMergeNoRun
 	case !ok:
-		return widen.Merged{}, widen.ErrNoTable
+		return private.Merged{}, private.ErrNoTable
 	}
 	if err := o.commitDelivered(ctx); err != nil {
-		return widen.Merged{}, fmt.Errorf("commit the sink's events first: %w; see sluice health, and try again", err)
+		return private.Merged{}, fmt.Errorf("commit the sink's events first: %w; see sluice health, and try again", err)
 	}
 	return merger.Merge(ctx, column, func(done, total int64) {
 		o.merges.update(func(job *TableMerge) { job.BytesDone, job.Bytes = done, total })

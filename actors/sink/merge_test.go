@@ -10,16 +10,16 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/sink/api"
-	"github.com/sluicehq/sluice/actors/sink/internal/widen"
+	"github.com/sluicehq/sluice/actors/sink/internal/private"
 )
 
 // merger is a Durable sink whose Merge is the test's.
 type merger struct {
 	*reel
-	merge func(ctx context.Context, column string, progress func(done, total int64)) (widen.Merged, error)
+	merge func(ctx context.Context, column string, progress func(done, total int64)) (private.Merged, error)
 }
 
-func (m merger) Merge(ctx context.Context, column string, progress func(done, total int64)) (widen.Merged, error) {
+func (m merger) Merge(ctx context.Context, column string, progress func(done, total int64)) (private.Merged, error) {
 	return m.merge(ctx, column, progress)
 }
 
@@ -52,12 +52,12 @@ func TestAMergeFollowsTheCommitAndHoldsBackLaterRecords(t *testing.T) {
 			var committed atomic.Int64
 			release := make(chan struct{})
 			f := &tape{sync: func() error { <-time.After(time.Second); return nil }}
-			s.make = func(env api.Env) (sink.Sink, error) {
-				return merger{f.open(env), func(_ context.Context, _ string, progress func(done, total int64)) (widen.Merged, error) {
+			s.make = func(env api.Env) (api.Sink, error) {
+				return merger{f.open(env), func(_ context.Context, _ string, progress func(done, total int64)) (private.Merged, error) {
 					committed.Store(env.Counters.EventDrainSuccess.Load())
 					progress(1, 4)
 					<-release
-					return widen.Merged{Files: 2, Values: 3}, nil
+					return private.Merged{Files: 2, Values: 3}, nil
 				}}, nil
 			}
 			c := s.channel(kind)
@@ -91,12 +91,12 @@ func TestAMergeFollowsTheCommitAndHoldsBackLaterRecords(t *testing.T) {
 func TestAFailedMergeLeavesTheSinkRunningAndAHaltEndsOne(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		f := &tape{}
-		s.make = func(env api.Env) (sink.Sink, error) {
-			return merger{f.open(env), func(ctx context.Context, column string, _ func(done, total int64)) (widen.Merged, error) {
+		s.make = func(env api.Env) (api.Sink, error) {
+			return merger{f.open(env), func(ctx context.Context, column string, _ func(done, total int64)) (private.Merged, error) {
 				if column == "slow" {
 					<-ctx.Done()
 				}
-				return widen.Merged{}, errors.New("it is too large")
+				return private.Merged{}, errors.New("it is too large")
 			}}, nil
 		}
 		c := s.channel("file")
@@ -119,9 +119,9 @@ func TestAFailedMergeLeavesTheSinkRunningAndAHaltEndsOne(t *testing.T) {
 
 func TestASinkWithoutATableRefusesAMerge(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
-		s.make = func(env api.Env) (sink.Sink, error) { return new(tape).open(env), nil }
+		s.make = func(env api.Env) (api.Sink, error) { return new(tape).open(env), nil }
 		r := s.start(s.channel("memory"), "default", nil, "k1")
-		if job := s.awaitMerge(r, s.startMerge(r, "amount"), finished); job.Error != widen.ErrNoTable.Error() {
+		if job := s.awaitMerge(r, s.startMerge(r, "amount"), finished); job.Error != private.ErrNoTable.Error() {
 			t.Errorf("the merge ends as %+v", job)
 		}
 		s.halt(r)

@@ -19,7 +19,7 @@ import (
 type outlet struct {
 	*Member
 	d       *drain
-	sink    Sink
+	sink    api.Sink
 	real    *realSink
 	taker   supply
 	topic   *letterSupply // taker, behind a topic channel
@@ -28,7 +28,7 @@ type outlet struct {
 	exact   bool          // see before
 	life    uint64        // of the channel, as of the last lease
 	pending uncommitted
-	batch   Batch               // being delivered
+	batch   api.Batch           // being delivered
 	letters []deadletter.Letter // of that batch
 
 	isolation isolation
@@ -55,10 +55,10 @@ type uncommitted struct {
 	records  int
 	bytes    int
 	since    time.Time
-	part     Pending // of a Durable sink
+	part     api.Pending // of a Durable sink
 	dead     int
 	returned int // of dead: see letterSupply.returnsLetters
-	landed   State
+	landed   api.State
 	redriven *redriveBatch // that waits for this commit
 	// barrier, if set, makes this no commit. It gets the outlet's last, once the earlier commits have begun.
 	barrier chan<- chan struct{}
@@ -134,7 +134,7 @@ func (o *outlet) make(ctx context.Context) error {
 	}
 	portable := o.Channel.Topic() != nil
 	o.watched.Store(new(watched(slowStart(time.Now()))))
-	o.sink, err = build(o.Settings, api.Env{
+	o.sink, err = o.d.Kinds.New(o.Settings, api.Env{
 		Log: o.d.Log.With("sink", o.Name), Agent: o.d.Agent, Name: o.Name, Compat: o.d.Compat, State: state, Replays: o.Replays,
 		Counters: &o.Counters, Sole: o.Sole, Portable: portable, Schemas: o.d.Schemas,
 		StagingDir: o.d.stagingDir(o.StateName()), AdmitStaging: o.d.admitStaging, StagingCipher: o.d.cipher(),
@@ -147,7 +147,7 @@ func (o *outlet) make(ctx context.Context) error {
 		DeadLetter:  o.deadLetter,
 		StateID:     o.d.stateAgent() + "/" + o.StateName(),
 		FlatPaths:   o.Identity.FlatPaths(),
-	}, o.d.Topics)
+	})
 	if err == nil {
 		err = o.startJava(ctx)
 	}
@@ -166,7 +166,7 @@ func (o *outlet) make(ctx context.Context) error {
 			o.inbox.Store(o.topic.inbox)
 		}
 	}
-	_, durable := o.sink.(Durable)
+	_, durable := o.sink.(api.Durable)
 	o.exact = durable && !o.Channel.Placed()
 	o.waitMax = o.batchDuration()
 	switch {
@@ -188,7 +188,7 @@ func (o *outlet) panicked(value any, stack []byte) {
 // most is how many records o takes at once.
 func (o *outlet) most() int {
 	batch := o.Batch
-	if sized, ok := o.sink.(Sized); ok {
+	if sized, ok := o.sink.(api.Sized); ok {
 		batch = sized.Most(batch)
 	}
 	return o.isolation.most(max(o.shrink.most(batch), o.lookahead))
@@ -241,7 +241,7 @@ func (o *outlet) hand() {
 		return
 	}
 	p := &o.pending
-	bounded, ok := o.sink.(Bounded)
+	bounded, ok := o.sink.(api.Bounded)
 	if p.bytes >= commitBytesMax || len(p.leases) >= commitLeasesMax || ok && bounded.Full() {
 		o.commits <- o.cut()
 		return
@@ -265,7 +265,7 @@ func (o *outlet) cut() uncommitted {
 	p := o.pending
 	p.position = o.taker.position()
 	p.landed = o.topic.landedChanges()
-	if durable, ok := o.sink.(Durable); ok {
+	if durable, ok := o.sink.(api.Durable); ok {
 		p.part = durable.Pending()
 	}
 	o.pending = uncommitted{}

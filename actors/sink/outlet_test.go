@@ -5,13 +5,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/sink/api"
 )
 
 func TestASinkThatIsSlowToStartIsNotHealthy(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
-		s.make = func(env api.Env) (sink.Sink, error) {
+		s.make = func(env api.Env) (api.Sink, error) {
 			<-time.After(20 * time.Second)
 			return new(tape).open(env), nil
 		}

@@ -15,7 +15,7 @@ import (
 // realSink is the production sink for which an outlet's sink stands in: see package rehearsal.
 // It keeps no state between runs. Outside sluice test it is nil.
 type realSink struct {
-	sink    Sink
+	sink    api.Sink
 	refused map[recordRef]bool // of the batch being delivered
 }
 
@@ -35,10 +35,10 @@ func (o *outlet) makeReal(ctx context.Context) error {
 	settings := topologies.SettingsOf(kinds.Sink, described.Properties["type"], described.Properties).WithCompat(o.d.Compat)
 	env := api.Env{
 		Log: o.d.Log.With("sink", o.Name), Agent: o.d.Agent, Name: o.Name, Compat: o.d.Compat, Rehearsal: true,
-		State: State{}, Counters: new(Counters), Schemas: o.d.Schemas,
+		State: api.State{}, Counters: new(api.Counters), Schemas: o.d.Schemas,
 		StagingDir: filepath.Join(described.Dir, o.Name),
 		OnPanic:    o.panicked,
-		Keep:       func(context.Context, State) error { return nil },
+		Keep:       func(context.Context, api.State) error { return nil },
 		DeadLetter: func(s *record.Slab, i int, code, reason string) {
 			r.refused[recordRef{s, i}] = true
 			o.deadLetter(s, i, code, reason)
@@ -47,7 +47,7 @@ func (o *outlet) makeReal(ctx context.Context) error {
 	if settings.Kind().Has(kinds.NeedsTopic) {
 		env.Checkpoints = checkpointsOf(ctx, o.taker)
 	}
-	if r.sink, err = build(settings, env, nil); err != nil {
+	if r.sink, err = o.d.Kinds.New(settings, env); err != nil {
 		return fmt.Errorf("the real sink: %w", err)
 	}
 	o.real = r
@@ -67,12 +67,12 @@ func (o *outlet) deliver(ctx context.Context) error {
 }
 
 // take delivers b, and returns it without the records that became dead letters.
-func (r *realSink) take(ctx context.Context, b *Batch) (*Batch, error) {
+func (r *realSink) take(ctx context.Context, b *api.Batch) (*api.Batch, error) {
 	defer clear(r.refused)
 	if err := r.sink.Deliver(ctx, b); err != nil {
 		return nil, err
 	}
-	if durable, ok := r.sink.(Durable); ok {
+	if durable, ok := r.sink.(api.Durable); ok {
 		if p := durable.Pending(); p != nil {
 			if _, err := p.Sync(); err != nil {
 				return nil, err
@@ -87,8 +87,8 @@ func (r *realSink) take(ctx context.Context, b *Batch) (*Batch, error) {
 }
 
 // without returns the other records of b, each with the place that it has in b.
-func without(b *Batch, refused map[recordRef]bool) *Batch {
-	rest := &Batch{Channel: b.Channel, First: b.First, Origin: b.Origin}
+func without(b *api.Batch, refused map[recordRef]bool) *api.Batch {
+	rest := &api.Batch{Channel: b.Channel, First: b.First, Origin: b.Origin}
 	for n, v := range b.Views {
 		place := b.Place(n)
 		if b.Places != nil {
@@ -112,7 +112,7 @@ func (r *realSink) close() {
 	if r == nil {
 		return
 	}
-	if sink, ok := r.sink.(Abandoner); ok {
+	if sink, ok := r.sink.(api.Abandoner); ok {
 		sink.Abandon()
 		return
 	}

@@ -29,6 +29,7 @@ import (
 type Spec struct {
 	Agent, Name string // of the sink, or of its group
 	Members     []*Member
+	Kinds       Kinds
 	Processor   string              // kind of the group's processor; "default" for one sink
 	Settings    topologies.Settings // of the group, below "processor."
 	Compat      bool
@@ -45,8 +46,6 @@ type Spec struct {
 	Staging string
 	// Scratch is the same for api.Env.ScratchDir.
 	Scratch string
-	// Topics are those of the node; nil: it serves none.
-	Topics Topics
 	// Schemas may be nil.
 	Schemas *schema.Decoder
 	// Paused keeps the sinks from taking further batches.
@@ -70,9 +69,9 @@ type Member struct {
 	Settings topologies.Settings
 	Channel  channel.Ref
 	Batch    int  // records per delivery
-	Replays  bool // see Env
+	Replays  bool // see api.Env
 	Sole     bool // likewise
-	Counters Counters
+	Counters api.Counters
 	Tap      *tap.Point // sees what the sink is given; may be nil
 	// DeadLetterAfter is how many failed deliveries make an event a dead letter; 0: none do.
 	DeadLetterAfter int
@@ -115,9 +114,6 @@ func (m *Member) troubled(err error, now time.Time) {
 	}
 	m.trouble.Store(t)
 }
-
-// Known says whether there is a sink of the kind.
-func Known(kind string) bool { return makers()[kind] != nil }
 
 // Spawn starts the sink or group under the caller.
 func Spawn(ctx channel.Spawner, spec *Spec) (Ref, error) {
@@ -181,9 +177,9 @@ func (s *Spec) admitStaging(bytes int) error {
 func (s *Spec) stateAgent() string { return s.AgentIdentity.StateOr(s.Agent) }
 
 // state reads what the sink with this state name has kept.
-func (s *Spec) state(name string) (State, error) {
+func (s *Spec) state(name string) (api.State, error) {
 	prefix := persistence.SinkKey(s.stateAgent(), name, "")
-	state := State{}
+	state := api.State{}
 	err := s.Store.Scan(prefix, func(key, value []byte) error {
 		state[string(key[len(prefix):])] = append([]byte(nil), value...)
 		return nil
@@ -192,7 +188,7 @@ func (s *Spec) state(name string) (State, error) {
 }
 
 // keys are the entries of the store for state.
-func (s *Spec) keys(name string, state State) []persistence.KV {
+func (s *Spec) keys(name string, state api.State) []persistence.KV {
 	list := make([]persistence.KV, 0, len(state))
 	for what, value := range state {
 		list = append(list, persistence.KV{Key: persistence.SinkKey(s.stateAgent(), name, what), Value: value})

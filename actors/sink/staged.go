@@ -6,15 +6,14 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"time"
 
-	"github.com/sluicehq/sluice/actors/sink/internal/file"
+	"github.com/sluicehq/sluice/actors/sink/internal/private"
 	"github.com/sluicehq/sluice/persistence"
 )
 
 // StagedEvents counts the events that a sink has committed to files in its staging directory.
 // They are in no channel any more, and not in S3 yet. The sink need not be running.
-func StagedEvents(store *persistence.Store, agent, sink, dir string) (int64, error) {
+func (k Kinds) StagedEvents(store *persistence.Store, agent, sink, dir string) (int64, error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
@@ -27,11 +26,11 @@ func StagedEvents(store *persistence.Store, agent, sink, dir string) (int64, err
 		names[e.Name()] = true
 	}
 	state, err := (&Spec{Agent: agent, Store: store}).state(sink)
-	return file.StagedEvents(state, names), err
+	return k.StagedIn(state, names), err
 }
 
 // EachRowFile calls fn for the unpublished row files of an agent's sinks, running or not. The names are state names.
-func EachRowFile(store *persistence.Store, agent string, fn func(sink, location string, events int64)) error {
+func (k Kinds) EachRowFile(store *persistence.Store, agent string, fn func(sink, location string, events int64)) error {
 	prefix := persistence.SinkKey(agent, "", "")
 	prefix = prefix[:len(prefix)-1] // without the length of the sink's name
 	return store.Scan(prefix, func(key, value []byte) error {
@@ -41,7 +40,7 @@ func EachRowFile(store *persistence.Store, agent string, fn func(sink, location 
 			return errors.New("the store has a malformed sink key")
 		}
 		key = key[n:]
-		if location, events := file.RowFile(string(key[length:]), value); events > 0 {
+		if location, events := k.RowFile(string(key[length:]), value); events > 0 {
 			fn(string(key[:length]), location, events)
 		}
 		return nil
@@ -95,7 +94,7 @@ func (r Ref) announceStop(ctx context.Context) {
 	}
 	for _, m := range r.spec.Members {
 		if w := m.watched.Load(); w != nil {
-			if s, ok := (*w).(interface{ StopBy(time.Time) }); ok {
+			if s, ok := (*w).(private.DeadlineWatcher); ok {
 				s.StopBy(deadline)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/internal/topicreader"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/internal/ask"
 )
 
@@ -23,13 +24,13 @@ type supply interface {
 	Close()
 
 	// state returns what the sink has committed. It precedes the first Take.
-	state(ctx context.Context) (State, error)
-	keep(ctx context.Context, state State) error
+	state(ctx context.Context) (api.State, error)
+	keep(ctx context.Context, state api.State) error
 	// delivered adds l, which the sink has written, to what is pending.
 	delivered(l *channel.Lease, pending *uncommitted)
 	// position is that after everything delivered, if commits go by position and not by lease.
 	position() topicreader.Position
-	commit(asker *ask.Asker, p uncommitted, state State) error
+	commit(asker *ask.Asker, p uncommitted, state api.State) error
 }
 
 func (d *drain) supplyOf(m *Member) supply {
@@ -48,11 +49,11 @@ type queueSupply struct {
 	member *Member
 }
 
-func (q *queueSupply) state(context.Context) (State, error) {
+func (q *queueSupply) state(context.Context) (api.State, error) {
 	return q.spec.state(q.member.StateName())
 }
 
-func (q *queueSupply) keep(ctx context.Context, state State) error {
+func (q *queueSupply) keep(ctx context.Context, state api.State) error {
 	return q.member.Channel.Keep(ctx, q.spec.keys(q.member.StateName(), state))
 }
 
@@ -66,7 +67,7 @@ func (q *queueSupply) delivered(l *channel.Lease, pending *uncommitted) {
 
 func (q *queueSupply) position() topicreader.Position { return nil }
 
-func (q *queueSupply) commit(asker *ask.Asker, p uncommitted, state State) error {
+func (q *queueSupply) commit(asker *ask.Asker, p uncommitted, state api.State) error {
 	ctx, cancel := context.WithTimeout(q.Alive(), commitMax)
 	defer cancel()
 	return q.member.Channel.Commit(ctx, asker, p.message(q.spec.keys(q.member.StateName(), state)))

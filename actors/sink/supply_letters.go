@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/internal/topicreader"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/landed"
 	"github.com/sluicehq/sluice/internal/ask"
 	"github.com/sluicehq/sluice/persistence/deadletter"
@@ -18,7 +19,7 @@ import (
 type lakeSink interface {
 	// UnpublishedFiles returns the keys of the committed files in state that readers cannot
 	// see yet. Any goroutine may call it.
-	UnpublishedFiles(state State) map[string]bool
+	UnpublishedFiles(state api.State) map[string]bool
 	// Skipped returns the places, since the last call, that were read again and left as they were.
 	Skipped() []record.Offset
 }
@@ -42,7 +43,7 @@ type letterSupply struct {
 }
 
 // start follows the making of the sink, which may have replaced the session.
-func (t *letterSupply) start(sink Sink) (err error) {
+func (t *letterSupply) start(sink api.Sink) (err error) {
 	t.inbox = &redriveInbox{session: t.session, batches: make(chan *redriveBatch, 1)}
 	if lake, ok := sink.(lakeSink); ok {
 		t.inbox.lake = lake
@@ -179,14 +180,14 @@ func (t *letterSupply) noteLanded(l *channel.Lease) {
 }
 
 // landedChanges is what the next commit adds to the sink's state. It works on nil.
-func (t *letterSupply) landedChanges() State {
+func (t *letterSupply) landedChanges() api.State {
 	if t == nil || t.landed == nil {
 		return nil
 	}
 	return t.landed.Changes()
 }
 
-func (t *letterSupply) commit(asker *ask.Asker, p uncommitted, state State) error {
+func (t *letterSupply) commit(asker *ask.Asker, p uncommitted, state api.State) error {
 	if p.landed != nil {
 		maps.Copy(p.landed, state)
 		state = p.landed

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/internal/topicreader"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/rewrite"
 	"github.com/sluicehq/sluice/internal/ask"
 )
@@ -34,7 +35,7 @@ var errRewind = errors.New("reading the topic again from the last commit")
 // errLostFiles ends a run, so that the next one moves the position back.
 var errLostFiles = errors.New("reading the records of expired or conflicting uploads from the topic again")
 
-func (t *topicSupply) state(ctx context.Context) (State, error) {
+func (t *topicSupply) state(ctx context.Context) (api.State, error) {
 	if t.session == nil {
 		session, err := t.open(ctx)
 		if err != nil {
@@ -71,7 +72,7 @@ func (t *topicSupply) open(ctx context.Context) (*topicreader.Session, error) {
 }
 
 // rewindLost returns what to commit if the sink has lost files.
-func rewindLost(session *topicreader.Session, at topicreader.Position) (State, topicreader.Position, error) {
+func rewindLost(session *topicreader.Session, at topicreader.Position) (api.State, topicreader.Position, error) {
 	state := session.State()
 	changes, err := rewrite.ForgetLost(state, session.PartitionKey)
 	if err != nil {
@@ -133,7 +134,7 @@ func (t *topicSupply) Close() {
 }
 
 // keep is not interrupted once it has begun, as that would end the session.
-func (t *topicSupply) keep(ctx context.Context, state State) error {
+func (t *topicSupply) keep(ctx context.Context, state api.State) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -161,6 +162,6 @@ func (t *topicSupply) position() topicreader.Position {
 	return t.session.Position()
 }
 
-func (t *topicSupply) commit(_ *ask.Asker, p uncommitted, state State) error {
+func (t *topicSupply) commit(_ *ask.Asker, p uncommitted, state api.State) error {
 	return t.session.Commit(topicreader.Commit{Position: p.position, State: state, Delivered: p.records - p.dead, Dead: p.dead})
 }

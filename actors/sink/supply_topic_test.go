@@ -17,6 +17,10 @@ import (
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/internal/channeltest"
 	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/actors/sink/internal/file"
+	"github.com/sluicehq/sluice/actors/sink/internal/file/local"
+	"github.com/sluicehq/sluice/actors/sink/internal/file/s3"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/testing/tier"
@@ -31,6 +35,7 @@ type lake struct {
 	dir      string
 	client   *kgo.Client
 	produced []string
+	hdfs     api.Factory
 	lineage  func() lineage.Lineage // of the nodes that start from now on
 }
 
@@ -45,7 +50,7 @@ func newSerialLake(t *testing.T) *lake {
 		t.Fatal(err)
 	}
 	t.Cleanup(fake.Close)
-	l := &lake{t: t, server: fake.ListenAddrs()[0], dir: t.TempDir()}
+	l := &lake{t: t, server: fake.ListenAddrs()[0], dir: t.TempDir(), hdfs: file.Schemes{"file": local.Open, "s3a": s3.Open}.HDFS}
 	l.connect()
 	return l
 }
@@ -97,7 +102,7 @@ func (l *lake) start(rolling ...string) lakeNode {
 	spec := &sink.Spec{
 		Agent: "a1", Name: "k1", Members: []*sink.Member{m}, Processor: "default", Settings: topologies.SettingsOf(kinds.Processor, "default", nil),
 		Store: n.Store, Tree: n.Tree, Log: n.Log, Fatal: func(err error) { l.t.Error(err) }, DeadLetters: filepath.Join(n.Dir, "dead.jsonl"),
-		Staging: filepath.Join(n.Dir, "staging"),
+		Kinds: only("hdfs", l.hdfs), Staging: filepath.Join(n.Dir, "staging"),
 	}
 	ref, err := sink.Spawn(n.Root(), spec)
 	if err != nil {

@@ -29,7 +29,7 @@ type moody struct {
 	mood func(rnd *rand.Rand) (time.Duration, error)
 }
 
-func (m *moody) Deliver(ctx context.Context, b *sink.Batch) error {
+func (m *moody) Deliver(ctx context.Context, b *api.Batch) error {
 	m.mu.Lock()
 	wait, err := m.mood(m.rnd)
 	m.mu.Unlock()
@@ -59,7 +59,7 @@ func (s *stage) ensemble(rnd *rand.Rand, names []string, mood func(name string) 
 	for _, name := range names {
 		e.tapes[name] = &tape{}
 	}
-	s.make = func(env api.Env) (sink.Sink, error) {
+	s.make = func(env api.Env) (api.Sink, error) {
 		return &moody{e.tapes[env.Name].open(env), &mu, rnd, mood(env.Name)}, nil
 	}
 	return e
@@ -259,7 +259,7 @@ func TestBehindASinkThatHangsTheOthersStopInTheEnd(t *testing.T) {
 			return func(*rand.Rand) (time.Duration, error) { return 0, nil }
 		})
 		inner := s.make
-		s.make = func(env api.Env) (sink.Sink, error) {
+		s.make = func(env api.Env) (api.Sink, error) {
 			made, err := inner(env)
 			if env.Name == "k2" {
 				return &stuck{made, func() {
@@ -298,13 +298,13 @@ func TestBehindASinkThatHangsTheOthersStopInTheEnd(t *testing.T) {
 
 // stuck is a sink that waits before it delivers.
 type stuck struct {
-	sink.Sink
+	api.Sink
 	wait func()
 }
 
-func (s *stuck) Deliver(ctx context.Context, b *sink.Batch) error {
+func (s *stuck) Deliver(ctx context.Context, b *api.Batch) error {
 	s.wait()
 	return s.Sink.Deliver(ctx, b)
 }
 
-func (s *stuck) Pending() sink.Pending { return s.Sink.(sink.Durable).Pending() }
+func (s *stuck) Pending() api.Pending { return s.Sink.(api.Durable).Pending() }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/internal/finish"
 	"github.com/sluicehq/sluice/actors/internal/runloop"
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/backoff"
 )
@@ -21,8 +22,8 @@ const (
 // Actor runs one source and puts what it reads into its channels.
 type Actor struct {
 	*Spec
-	source Source // of the run; nil until it is made
-	made   *made  // that brought source
+	source api.Source // of the run; nil until it is made
+	made   *made      // that brought source
 	loop   runloop.Loop
 	landed []flight // of settle, used again
 }

@@ -18,7 +18,11 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/channeltest"
 	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/actors/source/internal/http"
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
+	"github.com/sluicehq/sluice/actors/source/internal/netcat"
+	"github.com/sluicehq/sluice/actors/source/internal/syslog"
+	"github.com/sluicehq/sluice/actors/source/internal/taildir"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/testing/tier"
@@ -30,14 +34,14 @@ import (
 
 // played is a source whose Run is the test's.
 type played struct {
-	env     source.Env
-	run     func(ctx context.Context, env source.Env, out source.Out) error
-	settled func(at source.Checkpoint)
+	env     api.Env
+	run     func(ctx context.Context, env api.Env, out api.Out) error
+	settled func(at api.Checkpoint)
 }
 
-func (p *played) Run(ctx context.Context, out source.Out) error { return p.run(ctx, p.env, out) }
+func (p *played) Run(ctx context.Context, out api.Out) error { return p.run(ctx, p.env, out) }
 
-func (p *played) Settled(at source.Checkpoint) {
+func (p *played) Settled(at api.Checkpoint) {
 	if p.settled != nil {
 		p.settled(at)
 	}
@@ -56,9 +60,6 @@ type stage struct {
 func onStage(t *testing.T, fn func(t *testing.T, s *stage)) {
 	dir := t.TempDir()
 	s := &stage{t: t, conf: map[string]string{}}
-	defer source.Replace("seq", func(_ topologies.Settings, env source.Env) (source.Source, error) {
-		return &played{env, s.play.run, s.play.settled}, nil
-	})()
 	synctest.Test(t, func(t *testing.T) {
 		s.Node = channeltest.Open(t, dir)
 		defer s.Node.Close()
@@ -80,6 +81,9 @@ func (s *stage) start(channels []channel.Ref, change ...func(*source.Spec)) sour
 	s.spec = &source.Spec{
 		Agent: "a1", Name: "r1", Settings: topologies.SettingsOf(kinds.Source, "seq", s.conf), Channels: channels,
 		Dir: s.Dir + "/r1", Store: s.Store, Tree: s.Tree, Log: s.Log,
+		Kinds: source.Kinds{"seq": func(_ topologies.Settings, env api.Env) (api.Source, error) {
+			return &played{env, s.play.run, s.play.settled}, nil
+		}},
 	}
 	for _, c := range change {
 		c(s.spec)
@@ -140,7 +144,7 @@ func balanced(t testing.TB, r source.Ref) source.Tally {
 	return l
 }
 
-func at(pos int) source.Checkpoint { return source.Checkpoint{Stream: "s", Pos: uint64(pos)} }
+func at(pos int) api.Checkpoint { return api.Checkpoint{Stream: "s", Pos: uint64(pos)} }
 
 // untilEnd is a run that has nothing to do.
 func untilEnd(ctx context.Context) error {
@@ -152,7 +156,7 @@ func untilEnd(ctx context.Context) error {
 func TestAFailedSourceRunsAgainLaterAndLater(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		runs := make(chan time.Time, 100)
-		s.play.run = func(context.Context, source.Env, source.Out) error {
+		s.play.run = func(context.Context, api.Env, api.Out) error {
 			runs <- time.Now()
 			return errors.New("nobody answers")
 		}
@@ -174,7 +178,7 @@ func TestAFailedSourceRunsAgainLaterAndLater(t *testing.T) {
 
 func TestASourceThatEndsByItselfIsDone(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
-		s.play.run = func(context.Context, source.Env, source.Out) error { return nil }
+		s.play.run = func(context.Context, api.Env, api.Out) error { return nil }
 		r := s.start([]channel.Ref{s.channel("c1", 10)})
 		s.Until("the source is done", func() bool {
 			p, err := s.Tree.Get("source/r1")
@@ -191,14 +195,14 @@ func TestAPanickingInterceptorRestartsItsSourceAlone(t *testing.T) {
 		s.conf["interceptors"], s.conf["interceptors.i1.type"], s.conf["interceptors.i1.regex"] = "i1", "regex_filter", "."
 		runs := 0
 		starts := make(chan time.Time, 9)
-		s.play.run = func(ctx context.Context, _ source.Env, out source.Out) error {
+		s.play.run = func(ctx context.Context, _ api.Env, out api.Out) error {
 			starts <- time.Now()
 			if runs++; runs == 1 {
 				poison := channeltest.Batch("x")
 				poison.Mark(0, 1<<20) // no such bytes
-				return out.Emit(ctx, poison, source.Checkpoint{})
+				return out.Emit(ctx, poison, api.Checkpoint{})
 			}
-			if err := out.Emit(ctx, channeltest.Batch("good"), source.Checkpoint{}); err != nil {
+			if err := out.Emit(ctx, channeltest.Batch("good"), api.Checkpoint{}); err != nil {
 				return err
 			}
 			return untilEnd(ctx)
@@ -232,7 +236,7 @@ func TestAPanickingInterceptorRestartsItsSourceAlone(t *testing.T) {
 func TestAPanicBesideRunRestartsItsSourceAlone(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		runs := make(chan bool, 9)
-		s.play.run = func(ctx context.Context, _ source.Env, out source.Out) error {
+		s.play.run = func(ctx context.Context, _ api.Env, out api.Out) error {
 			runs <- true
 			if len(runs) == 1 {
 				go func() {
@@ -254,14 +258,15 @@ func TestAPanicBesideRunRestartsItsSourceAlone(t *testing.T) {
 // brokenOut panics in the goroutine that hands it a batch.
 type brokenOut struct{}
 
-func (brokenOut) Emit(context.Context, *record.Slab, source.Checkpoint) error { panic("broken out") }
-func (brokenOut) Store(context.Context, *record.Slab) error                   { panic("broken out") }
+func (brokenOut) Emit(context.Context, *record.Slab, api.Checkpoint) error { panic("broken out") }
+func (brokenOut) Store(context.Context, *record.Slab) error                { panic("broken out") }
 
 func TestEveryKindContainsThePanicsOfItsGoroutines(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(dir+"/app.log", []byte("a line\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	factories := source.Kinds{"netcat": netcat.New, "syslogtcp": syslog.NewTCP, "http": http.New, "taildir": taildir.New}
 	for kind, conf := range map[string]map[string]string{
 		"netcat":    kindtest.Settings(),
 		"syslogtcp": kindtest.Settings(),
@@ -271,7 +276,7 @@ func TestEveryKindContainsThePanicsOfItsGoroutines(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			ctx, end := context.WithCancelCause(t.Context())
 			defer end(nil)
-			src := sourcetest.New(t, kind, conf, sourcetest.Env(t))
+			src := sourcetest.New(t, factories[kind], kind, conf, sourcetest.Env(t))
 			ended := make(chan error, 1)
 			go func() { ended <- src.Run(source.WithCrashes(ctx, end), brokenOut{}) }()
 			if kind != "taildir" {
@@ -302,8 +307,8 @@ func TestAChannelThatIsFurtherSkipsWhatItHas(t *testing.T) {
 		save(t, s, "c1", "attached", 1, "p/s", 30)
 		save(t, s, "c2", "attached", 1, "p/s", 10, "l/s", 5)
 		c1, c2 := s.fileChannel("c1", 1000), s.fileChannel("c2", 1000)
-		var seen map[string][]source.Checkpoint
-		s.play.run = func(ctx context.Context, env source.Env, out source.Out) error {
+		var seen map[string][]api.Checkpoint
+		s.play.run = func(ctx context.Context, env api.Env, out api.Out) error {
 			seen = env.Checkpoints
 			for i, pos := range []int{20, 30, 40} {
 				if err := out.Emit(ctx, channeltest.Batch(channeltest.Numbered(10*i, 10)...), at(pos)); err != nil {
@@ -340,8 +345,8 @@ func TestLoadBalancingLosesNothingOfWhatIsReadAgain(t *testing.T) {
 		save(t, s, "c1", "attached", 1, "p/s", 30, "p/new", 5)
 		save(t, s, "c2", "attached", 1, "p/s", 10, "l/s", 20)
 		c1, c2 := s.channel("c1", 1000), s.channel("c2", 1000)
-		var seen map[string][]source.Checkpoint
-		s.play.run = func(ctx context.Context, env source.Env, out source.Out) error {
+		var seen map[string][]api.Checkpoint
+		s.play.run = func(ctx context.Context, env api.Env, out api.Out) error {
 			seen = env.Checkpoints
 			for i, pos := range []int{30, 40} {
 				if err := out.Emit(ctx, channeltest.Batch(channeltest.Numbered(10*i, 10)...), at(pos)); err != nil {
@@ -371,8 +376,8 @@ func TestLoadBalancingRepeatsNothingThatSettledBetweenTwoRuns(t *testing.T) {
 			onStage(t, func(t *testing.T, s *stage) {
 				s.conf["selector.type"] = "load_balancing"
 				c1, c2 := s.channel("c1", 10), s.channel("c2", 10)
-				seen := make(chan []source.Checkpoint, 1)
-				s.play.run = func(ctx context.Context, env source.Env, out source.Out) error {
+				seen := make(chan []api.Checkpoint, 1)
+				s.play.run = func(ctx context.Context, env api.Env, out api.Out) error {
 					if seen <- env.Checkpoints["s"]; env.Checkpoints["s"] != nil {
 						return untilEnd(ctx)
 					}
@@ -413,7 +418,7 @@ func TestLoadBalancingRepeatsNothingThatSettledBetweenTwoRuns(t *testing.T) {
 func TestASourceThatReadsAgainIsNotTakenBackByTheOneBefore(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		s.conf["selector.type"] = "load_balancing"
-		s.play.run = func(ctx context.Context, _ source.Env, out source.Out) error {
+		s.play.run = func(ctx context.Context, _ api.Env, out api.Out) error {
 			_ = out.Emit(ctx, channeltest.Batch("x"), at(1))
 			return untilEnd(ctx)
 		}
@@ -422,7 +427,7 @@ func TestASourceThatReadsAgainIsNotTakenBackByTheOneBefore(t *testing.T) {
 		s.Until("c1 has it", func() bool { return s.Inspect(c1).Held == 1 })
 		s.end(r)
 		before := s.spec
-		s.play.run = func(ctx context.Context, _ source.Env, _ source.Out) error { return untilEnd(ctx) }
+		s.play.run = func(ctx context.Context, _ api.Env, _ api.Out) error { return untilEnd(ctx) }
 		s.start([]channel.Ref{c2, c3}, func(spec *source.Spec) { spec.Follow(before) })
 		k := s.Sink("k", c1)
 		defer k.Close()
@@ -436,8 +441,8 @@ func TestASourceThatReadsAgainIsNotTakenBackByTheOneBefore(t *testing.T) {
 
 func TestARunBeginsWhereTheLastOneWroteThoughThatIsNotOnDiskYet(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
-		seen := make(chan []source.Checkpoint, 1)
-		s.play.run = func(ctx context.Context, env source.Env, _ source.Out) error {
+		seen := make(chan []api.Checkpoint, 1)
+		s.play.run = func(ctx context.Context, env api.Env, _ api.Out) error {
 			seen <- env.Checkpoints["s"]
 			return untilEnd(ctx)
 		}
@@ -479,8 +484,8 @@ func save(t *testing.T, s *stage, channel string, kv ...any) {
 func TestANewChannelBeginsWhereTheOthersAre(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		save(t, s, "c1", "attached", 1, "p/s", 30)
-		seen := make(chan []source.Checkpoint, 1)
-		s.play.run = func(ctx context.Context, env source.Env, out source.Out) error {
+		seen := make(chan []api.Checkpoint, 1)
+		s.play.run = func(ctx context.Context, env api.Env, out api.Out) error {
 			seen <- env.Checkpoints["s"]
 			return untilEnd(ctx)
 		}
@@ -499,7 +504,7 @@ func TestAChannelThatGetsNothingFollows(t *testing.T) {
 		s.conf["selector.type"], s.conf["selector.header"] = "multiplexing", "h"
 		s.conf["selector.mapping.a"], s.conf["selector.default"] = "c1", "c2"
 		c1, c2 := s.fileChannel("c1", 100), s.fileChannel("c2", 100)
-		s.play.run = func(ctx context.Context, env source.Env, out source.Out) error {
+		s.play.run = func(ctx context.Context, env api.Env, out api.Out) error {
 			batch := channeltest.Batch(channeltest.Numbered(0, 10)...)
 			batch.SetCommon("h", []byte("a"))
 			if err := out.Emit(ctx, batch, at(10)); err != nil {
@@ -523,9 +528,9 @@ func TestAChannelThatGetsNothingFollows(t *testing.T) {
 func TestAFinishedStreamIsForgotten(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		more := make(chan bool)
-		settled := make(chan source.Checkpoint, 9)
-		s.play.settled = func(at source.Checkpoint) { settled <- at }
-		s.play.run = func(ctx context.Context, env source.Env, out source.Out) error {
+		settled := make(chan api.Checkpoint, 9)
+		s.play.settled = func(at api.Checkpoint) { settled <- at }
+		s.play.run = func(ctx context.Context, env api.Env, out api.Out) error {
 			_ = out.Emit(ctx, channeltest.Batch("x"), at(1))
 			<-more
 			gone := at(2)
@@ -551,9 +556,9 @@ func TestAFinishedStreamIsForgotten(t *testing.T) {
 func TestOverAMemoryChannelTheCheckpointWaitsForTheSink(t *testing.T) {
 	tier.Medium(t)
 	onStage(t, func(t *testing.T, s *stage) {
-		settled := make(chan source.Checkpoint, 9)
-		s.play.settled = func(at source.Checkpoint) { settled <- at }
-		s.play.run = func(ctx context.Context, env source.Env, out source.Out) error {
+		settled := make(chan api.Checkpoint, 9)
+		s.play.settled = func(at api.Checkpoint) { settled <- at }
+		s.play.run = func(ctx context.Context, env api.Env, out api.Out) error {
 			for i := range 3 {
 				_ = out.Emit(ctx, channeltest.Batch(channeltest.Numbered(10*i, 10)...), at(10*(i+1)))
 			}
@@ -593,7 +598,7 @@ func TestOverAMemoryChannelTheCheckpointWaitsForTheSink(t *testing.T) {
 // pieces; its checkpoint is that of the last one.
 func TestABatchLargerThanTheChannelIsCut(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
-		s.play.run = func(ctx context.Context, env source.Env, out source.Out) error {
+		s.play.run = func(ctx context.Context, env api.Env, out api.Out) error {
 			if err := out.Emit(ctx, channeltest.Batch(channeltest.Numbered(0, 25)...), at(25)); err != nil {
 				return err
 			}
@@ -628,7 +633,7 @@ func TestABatchLargerThanTheChannelIsCut(t *testing.T) {
 func TestARequestLargerThanTheChannelIsRefusedWhole(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		results := make(chan error, 1)
-		s.play.run = func(ctx context.Context, env source.Env, out source.Out) error {
+		s.play.run = func(ctx context.Context, env api.Env, out api.Out) error {
 			results <- out.Store(ctx, channeltest.Batch(channeltest.Numbered(0, 25)...))
 			return untilEnd(ctx)
 		}
@@ -650,7 +655,7 @@ func TestARequestLargerThanTheChannelIsRefusedWhole(t *testing.T) {
 func TestAnOptionalChannelHoldsUpNobody(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		took := make(chan time.Duration, 9)
-		s.play.run = func(ctx context.Context, env source.Env, out source.Out) error {
+		s.play.run = func(ctx context.Context, env api.Env, out api.Out) error {
 			for i := range 3 {
 				start := time.Now()
 				if err := out.Store(ctx, channeltest.Batch(channeltest.Numbered(10*i, 10)...)); err != nil {
@@ -700,7 +705,7 @@ func randomly(t *testing.T, s *stage, random *rand.Rand) {
 	s.conf["selector.mapping.a"], s.conf["selector.mapping.b"], s.conf["selector.default"] = "c1", "c1 c2", "c2"
 	var emitting sync.Mutex // one at a time draws numbers
 	emitted := 0
-	s.play.run = func(ctx context.Context, env source.Env, out source.Out) error {
+	s.play.run = func(ctx context.Context, env api.Env, out api.Out) error {
 		var both sync.WaitGroup
 		for store := range 2 {
 			both.Go(func() {
@@ -769,12 +774,12 @@ func TestTheCheckpointsOfManyStreamsAreWritten(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		s.conf["selector.type"] = "load_balancing"
 		refs := []channel.Ref{s.channel("c1", streams), s.channel("c2", streams)}
-		known := make(chan map[string][]source.Checkpoint, 1)
+		known := make(chan map[string][]api.Checkpoint, 1)
 		emits := true
-		s.play.run = func(ctx context.Context, env source.Env, out source.Out) error {
+		s.play.run = func(ctx context.Context, env api.Env, out api.Out) error {
 			known <- env.Checkpoints
 			for i := 0; emits && i < streams; i++ {
-				at := source.Checkpoint{Stream: fmt.Sprintf("/var/log/app/instance-%05d.log", i), Pos: 1}
+				at := api.Checkpoint{Stream: fmt.Sprintf("/var/log/app/instance-%05d.log", i), Pos: 1}
 				if err := out.Emit(ctx, channeltest.Batch("x"), at); err != nil {
 					return err
 				}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/source"
+	"github.com/sluicehq/sluice/actors/source/internal/taildir"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -21,7 +22,7 @@ func TestCheckLeavesAPositionFileAlone(t *testing.T) {
 	settings := topologies.SettingsOf(kinds.Source, "taildir", map[string]string{
 		"filegroups": "g", "filegroups.g": filepath.Join(dir, "log"), "positionFile": positions,
 	})
-	if errs := source.Check(settings, []string{"c1"}, false); len(errs) > 0 {
+	if errs := (source.Kinds{"taildir": taildir.New}).Check(settings, []string{"c1"}, false); len(errs) > 0 {
 		t.Fatalf("valid settings: %v", errs)
 	}
 	if text, err := os.ReadFile(positions); string(text) != "[{" {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -26,22 +27,22 @@ var errCheckpoint = errors.New("malformed checkpoint")
 
 // encodeCheckpoint is the value stored for at: its position as an unsigned varint, then
 // the data.
-func encodeCheckpoint(at Checkpoint) []byte {
+func encodeCheckpoint(at api.Checkpoint) []byte {
 	b := make([]byte, 0, binary.MaxVarintLen64+len(at.Data))
 	return append(binary.AppendUvarint(b, at.Pos), at.Data...)
 }
 
-func decodeCheckpoint(stream string, value []byte) (Checkpoint, error) {
+func decodeCheckpoint(stream string, value []byte) (api.Checkpoint, error) {
 	pos, n := binary.Uvarint(value)
 	if n <= 0 {
-		return Checkpoint{}, errCheckpoint
+		return api.Checkpoint{}, errCheckpoint
 	}
-	return Checkpoint{Stream: stream, Pos: pos, Data: slices.Clone(value[n:])}, nil
+	return api.Checkpoint{Stream: stream, Pos: pos, Data: slices.Clone(value[n:])}, nil
 }
 
 // stored is what the store knows of the checkpoints of one source: per channel
 // and stream how far it is.
-type stored map[string]map[string]Checkpoint
+type stored map[string]map[string]api.Checkpoint
 
 // loadCheckpoints reads the checkpoints of the source in each of channels, and
 // notes which channels it has now. A channel that is new to the source begins
@@ -60,7 +61,7 @@ func loadCheckpointsWith(store *persistence.Store, write func(*persistence.Write
 	s, added := stored{}, []string{}
 	attached := 0
 	for _, c := range channels {
-		streams := map[string]Checkpoint{}
+		streams := map[string]api.Checkpoint{}
 		known := false
 		err := store.Scan(persistence.CheckpointKey(agent, source, c, ""), func(key, value []byte) error {
 			what := string(key[len(persistence.CheckpointKey(agent, source, c, "")):])
@@ -120,7 +121,7 @@ func (s stored) level(store *persistence.Store, agent, source string) error {
 		for _, streams := range s {
 			at, ok := streams[stream]
 			if !ok {
-				at = Checkpoint{Stream: stream, Data: far.Data}
+				at = api.Checkpoint{Stream: stream, Data: far.Data}
 			}
 			same = same && at.Pos == far.Pos
 			if at.Pos < low.Pos {
@@ -144,8 +145,8 @@ func (s stored) level(store *persistence.Store, agent, source string) error {
 }
 
 // furthest is per stream the checkpoint of the channel that is furthest.
-func (s stored) furthest(channels []string) map[string]Checkpoint {
-	far := map[string]Checkpoint{}
+func (s stored) furthest(channels []string) map[string]api.Checkpoint {
+	far := map[string]api.Checkpoint{}
 	for _, c := range channels {
 		for stream, at := range s[c] {
 			if have, ok := far[stream]; !ok || at.Pos > have.Pos {
@@ -158,27 +159,27 @@ func (s stored) furthest(channels []string) map[string]Checkpoint {
 
 // perStream is what Env.Checkpoints holds: the positions that the channels
 // have reached, each once, lowest first.
-func (s stored) perStream() map[string][]Checkpoint {
-	all := map[string][]Checkpoint{}
+func (s stored) perStream() map[string][]api.Checkpoint {
+	all := map[string][]api.Checkpoint{}
 	for _, streams := range s {
 		for stream := range streams {
 			all[stream] = nil
 		}
 	}
 	for stream := range all {
-		var list []Checkpoint
+		var list []api.Checkpoint
 		var data []byte
 		for _, streams := range s {
 			at, ok := streams[stream]
 			if !ok {
-				at = Checkpoint{Stream: stream}
+				at = api.Checkpoint{Stream: stream}
 			} else {
 				data = at.Data
 			}
 			list = append(list, at)
 		}
-		slices.SortFunc(list, func(a, b Checkpoint) int { return cmp.Compare(a.Pos, b.Pos) })
-		list = slices.CompactFunc(list, func(a, b Checkpoint) bool { return a.Pos == b.Pos })
+		slices.SortFunc(list, func(a, b api.Checkpoint) int { return cmp.Compare(a.Pos, b.Pos) })
+		list = slices.CompactFunc(list, func(a, b api.Checkpoint) bool { return a.Pos == b.Pos })
 		if list[0].Data == nil {
 			list[0].Data = data
 		}
@@ -188,7 +189,7 @@ func (s stored) perStream() map[string][]Checkpoint {
 }
 
 // has says whether the channel has everything up to and with at.
-func (s stored) has(channel string, at Checkpoint) bool {
+func (s stored) has(channel string, at api.Checkpoint) bool {
 	have, ok := s[channel][at.Stream]
 	return ok && at.Stream != "" && at.Pos <= have.Pos
 }

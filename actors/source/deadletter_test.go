@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/internal/channeltest"
 	"github.com/sluicehq/sluice/actors/source"
+	"github.com/sluicehq/sluice/actors/source/api"
 )
 
 // While the dead-letter file cannot be written, nothing of the batch goes on. The retry neither
@@ -25,7 +26,7 @@ func TestABatchWaitsForItsDeadLetters(t *testing.T) {
 			"interceptors.mark.type":  "expr", "interceptors.mark.filter": `body != "{}"`, "interceptors.mark.body": `body + "!"`,
 		}
 		refused := make(chan error, 1)
-		s.play.run = func(ctx context.Context, _ source.Env, out source.Out) error {
+		s.play.run = func(ctx context.Context, _ api.Env, out api.Out) error {
 			refused <- out.Store(ctx, channeltest.Batch(`{"a":0}`, "refused"))
 			if err := out.Emit(ctx, channeltest.Batch(`{"a":1}`, "broken", "{}"), at(3)); err != nil {
 				return err
@@ -91,7 +92,7 @@ func TestDeadLettersPassThroughRedact(t *testing.T) {
 			{`log: {"password":{"old":"secret"},"n":1}`, `log: {"password":***`},
 			{`password=my secret`, `password=***`},
 		}
-		s.play.run = func(ctx context.Context, _ source.Env, out source.Out) error {
+		s.play.run = func(ctx context.Context, _ api.Env, out api.Out) error {
 			for _, body := range bodies {
 				if err := out.Store(ctx, channeltest.Batch(body[0])); err != nil {
 					return err

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/sluicehq/sluice/actors/internal/finish"
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/persistence"
@@ -49,7 +50,7 @@ type emitter struct {
 }
 
 // Emit is for sources that can read again: it never gives up.
-func (e *emitter) Emit(ctx context.Context, batch *record.Slab, at Checkpoint) error {
+func (e *emitter) Emit(ctx context.Context, batch *record.Slab, at api.Checkpoint) error {
 	if err := e.awaitResume(ctx, batch); err != nil {
 		return err
 	}
@@ -71,7 +72,7 @@ func (e *emitter) Emit(ctx context.Context, batch *record.Slab, at Checkpoint) e
 }
 
 // shapeAndEmit takes over a batch and its plan, and retries until they are taken or ctx ends.
-func (e *emitter) shapeAndEmit(ctx context.Context, p *plan, batch *record.Slab, at Checkpoint) error {
+func (e *emitter) shapeAndEmit(ctx context.Context, p *plan, batch *record.Slab, at api.Checkpoint) error {
 	defer p.free()
 	defer batch.Release()
 	if err := e.shapeWithRetries(ctx, p, batch); err != nil {
@@ -125,7 +126,7 @@ func (e *emitter) pause(ctx context.Context, why error, d time.Duration) error {
 
 // emit puts the shares of a plan that their channels do not have yet. Batches
 // too large for a channel go in pieces, the checkpoint with the last one.
-func (e *emitter) emit(ctx context.Context, p *plan, at Checkpoint) error {
+func (e *emitter) emit(ctx context.Context, p *plan, at api.Checkpoint) error {
 	e.bestEffort(p.optional)
 	if at.Anew {
 		e.forget(at.Stream)
@@ -143,7 +144,7 @@ func (e *emitter) emit(ctx context.Context, p *plan, at Checkpoint) error {
 	e.ledger.routePlan(p, copies)
 	pieces := e.cut(p)
 	for i, piece := range pieces {
-		mark := Checkpoint{}
+		mark := api.Checkpoint{}
 		if i == len(pieces)-1 {
 			mark = at
 		}
@@ -178,7 +179,7 @@ func (e *emitter) forget(stream string) {
 
 // putForEver puts shares, whose references it takes over, and tries again
 // until they are taken or ctx ends.
-func (e *emitter) putForEver(ctx context.Context, shares []share, at Checkpoint) error {
+func (e *emitter) putForEver(ctx context.Context, shares []share, at api.Checkpoint) error {
 	if err := e.flights.awaitRoom(ctx); err != nil {
 		e.refuse(shares)
 		return err

@@ -3,25 +3,18 @@ package source
 import (
 	"time"
 
-	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/actors/source/api"
 )
 
 // WithCrashes is what the actor prepares for api.Recover.
 var WithCrashes = withCrashes
-
-// Replace lets tests be a source of kind. It returns what undoes that.
-func Replace(kind string, make func(topologies.Settings, Env) (Source, error)) (undo func()) {
-	before := makers[kind]
-	makers[kind] = make
-	return func() { makers[kind] = before }
-}
 
 // Flights shows tests the batches on their way.
 type Flights struct{ f flights }
 
 // Add notes a batch of 1 byte, with open shares.
 func (f *Flights) Add(pos uint64, open int) uint64 {
-	return f.f.add(Checkpoint{Stream: "s", Pos: pos}, nil, open, 1)
+	return f.f.add(api.Checkpoint{Stream: "s", Pos: pos}, nil, open, 1)
 }
 
 // Done settles a share of batch seq.

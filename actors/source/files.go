@@ -5,7 +5,7 @@ import "github.com/sluicehq/sluice/actors/source/api"
 type fileLister = api.FileLister
 
 // watchFiles has Files ask src until the returned function is called.
-func (s *Spec) watchFiles(src Source) (end func()) {
+func (s *Spec) watchFiles(src api.Source) (end func()) {
 	if lister, ok := src.(fileLister); ok {
 		s.lister.Store(&lister)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/internal/fifo"
 	"github.com/sluicehq/sluice/internal/task"
 )
@@ -33,7 +34,7 @@ type flights struct {
 const flightBytesMax = 12 << 20
 
 type flight struct {
-	at     Checkpoint
+	at     api.Checkpoint
 	behind []string // see lagging
 	open   int      // shares that are not settled
 	bytes  int
@@ -84,7 +85,7 @@ func (f *flights) shrink(n int) {
 }
 
 // add notes a batch of so many bytes with open shares and returns its number.
-func (f *flights) add(at Checkpoint, behind []string, open, bytes int) uint64 {
+func (f *flights) add(at api.Checkpoint, behind []string, open, bytes int) uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.out.Add(flight{at, behind, open, bytes})

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
+	"github.com/sluicehq/sluice/actors/source/internal/syslog"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -20,7 +20,7 @@ func TestJavasKeystoresAreRead(t *testing.T) {
 	for _, name := range []string{"java.p12", "java.jks", "openssl.p12", "old.p12"} {
 		t.Run(name, func(t *testing.T) {
 			var out sourcetest.Out
-			src, _ := kindtest.Running(t, "syslogtcp", &out, "ssl", "true", "keystore", "testdata/keystores/"+name, "keystore-password", "changeit")
+			src, _ := kindtest.Running(t, syslog.NewTCP, "syslogtcp", &out, "ssl", "true", "keystore", "testdata/keystores/"+name, "keystore-password", "changeit")
 			addr, err := kindtest.AddrOf(t.Context(), src)
 			if err != nil {
 				t.Fatal(err)
@@ -63,7 +63,7 @@ func TestAKeystoreThatCannotBeReadSaysWhy(t *testing.T) {
 		{[]string{"keystore", write("a.txt", "hello")}, "neither PEM"},
 		{[]string{"keystore", kindtest.PEMFile(t), "include-protocols", "TLSv1"}, "TLSv1.2"},
 	} {
-		_, err := source.New(topologies.SettingsOf(kinds.Source, "syslogtcp", kindtest.Settings(append(c.kv, "ssl", "true")...)), sourcetest.Env(t))
+		_, err := syslog.NewTCP(topologies.SettingsOf(kinds.Source, "syslogtcp", kindtest.Settings(append(c.kv, "ssl", "true")...)), sourcetest.Env(t))
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%v: got %v, want an error with %q", c.kv, err, c.want)
 		}

@@ -1,67 +1,30 @@
+// Package source is the actor that brings records in: it runs a source and puts what that reads
+// into channels. What a kind of source implements is in package api; builtin lists sluice's own.
 package source
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"log/slog"
 
 	"github.com/sluicehq/sluice/actors/source/api"
-	"github.com/sluicehq/sluice/actors/source/internal/exec"
-	"github.com/sluicehq/sluice/actors/source/internal/generate"
-	"github.com/sluicehq/sluice/actors/source/internal/http"
+	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/actors/source/internal/java"
-	"github.com/sluicehq/sluice/actors/source/internal/journald"
-	"github.com/sluicehq/sluice/actors/source/internal/kafka"
-	"github.com/sluicehq/sluice/actors/source/internal/netcat"
-	"github.com/sluicehq/sluice/actors/source/internal/otlp"
-	"github.com/sluicehq/sluice/actors/source/internal/remotedir"
-	"github.com/sluicehq/sluice/actors/source/internal/rpc"
-	"github.com/sluicehq/sluice/actors/source/internal/spooldir"
-	"github.com/sluicehq/sluice/actors/source/internal/sql"
-	"github.com/sluicehq/sluice/actors/source/internal/syslog"
-	"github.com/sluicehq/sluice/actors/source/internal/taildir"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/javaclass"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
-// makers lists every source by the name of its kind in topologies/kinds.
-var makers = map[string]api.Factory{
-	"avro":                rpc.NewAvro,
-	"exec":                exec.New,
-	"http":                http.New,
-	"journald":            journald.New,
-	"kafka":               kafka.New,
-	"multiport_syslogtcp": syslog.NewMultiportTCP,
-	"netcat":              netcat.New,
-	"netcatudp":           netcat.NewUDP,
-	"otlp":                otlp.New,
-	"seq":                 generate.NewSeq,
-	"spooldir":            newSpooldir,
-	"sql":                 sql.New,
-	"stress":              generate.NewStress,
-	"syslogtcp":           syslog.NewTCP,
-	"syslogudp":           syslog.NewUDP,
-	"taildir":             taildir.New,
-	"thrift":              rpc.NewThrift,
-}
+// Kinds are the constructors of built-in sources, by their names in topologies/kinds. They are
+// passed in so that this package links no connector. A custom kind or Java class needs no entry:
+// its kinds.Kind says how it is made.
+type Kinds map[string]api.Factory
 
-func newSpooldir(settings topologies.Settings, env api.Env) (api.Source, error) {
-	if remotedir.Wanted(settings) {
-		return remotedir.New(settings, env)
-	}
-	return spooldir.New(settings, env)
-}
+// Has reports whether New can make a source of the kind, which may be nil.
+func (k Kinds) Has(kind *kinds.Kind) bool { return k.factory(kind) != nil }
 
-// New makes the source whose kind the settings are of.
-func New(settings topologies.Settings, env Env) (Source, error) {
-	factory := factoryOf(settings.Kind())
-	if factory == nil {
-		return nil, fmt.Errorf("%s: unknown source type", settings.Name())
-	}
-	return factory(settings, env)
-}
-
-// factoryOf returns the constructor of a built-in or custom kind, or nil.
-func factoryOf(kind *kinds.Kind) api.Factory {
+func (k Kinds) factory(kind *kinds.Kind) api.Factory {
 	if kind == nil {
 		return nil
 	}
@@ -71,5 +34,56 @@ func factoryOf(kind *kinds.Kind) api.Factory {
 	if _, ok := javaclass.Of(kind); ok {
 		return java.New
 	}
-	return makers[kind.Name]
+	return k[kind.Name]
+}
+
+// New makes a source of the kind that the settings have.
+func (k Kinds) New(settings topologies.Settings, env api.Env) (api.Source, error) {
+	factory := k.factory(settings.Kind())
+	if factory == nil {
+		return nil, fmt.Errorf("%s: unknown source type", settings.Name())
+	}
+	return factory(settings, env)
+}
+
+// Check says why a source with these settings could never start, with one error at
+// most of each interceptor, the selector and itself. What else they find stands in
+// the Failures of s. It touches nothing.
+func (k Kinds) Check(s topologies.Settings, channels []string, compat bool) []error {
+	quiet := slog.New(slog.DiscardHandler)
+	errs := interceptor.Check(s, interceptor.Env{Compat: compat})
+	if _, err := newSelector(s, channels, compat); err != nil {
+		errs = append(errs, err)
+	}
+	if !k.Has(s.Kind()) {
+		return errs
+	}
+	env := api.Env{Log: quiet, Compat: compat, AllowExec: true, Counters: new(api.Counters), ValidateOnly: true}
+	if _, err := k.New(s, env); err != nil {
+		errs = append(errs, err)
+	}
+	return errs
+}
+
+// Verify tries the origin of a source (see api.Verifier), and says what that has shown
+// and what it has not. The error is errors.ErrUnsupported if there is nothing to try.
+func (k Kinds) Verify(ctx context.Context, agent string, c *topologies.Component, compat bool) (checked, unchecked string, err error) {
+	made, err := k.New(c.Settings.Afresh(), api.Env{
+		Log: slog.New(slog.DiscardHandler), Agent: agent, Name: c.Name, Compat: compat, AllowExec: true, Counters: new(api.Counters), ValidateOnly: true,
+	})
+	if err != nil { // such as a missing truststore, of which Check only warns
+		return "", "", err
+	}
+	v, ok := made.(api.Verifier)
+	if !ok {
+		return "", "", errors.ErrUnsupported
+	}
+	if err := v.Verify(ctx); err != nil {
+		return "", "", err
+	}
+	if partial, ok := v.(api.PartialVerifier); ok {
+		checked, unchecked = partial.Verified()
+		return checked, unchecked, nil
+	}
+	return "reachable, authenticated, readable", "", nil
 }

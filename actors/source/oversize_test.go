@@ -7,7 +7,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/internal/channeltest"
-	"github.com/sluicehq/sluice/actors/source"
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
 	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -16,7 +16,7 @@ import (
 func TestWhatIsTooLargeForOneWriteReachesAFileChannelInPieces(t *testing.T) {
 	tier.Long(t) // writes 300 MiB
 	const huge = batching.StoredBytesMax + 2<<20
-	onStageRunning(t, func(ctx context.Context, _ source.Env, out source.Out) error {
+	onStageRunning(t, func(ctx context.Context, _ api.Env, out api.Out) error {
 		batch := record.NewSlab(huge)
 		batch.Append(bytes.Repeat([]byte{'x'}, huge))
 		batch.Mark(0, 70<<20)
@@ -35,9 +35,9 @@ func TestWhatIsTooLargeForOneWriteReachesAFileChannelInPieces(t *testing.T) {
 
 func TestASinkTakesOneLargeBatchAtATime(t *testing.T) {
 	tier.Medium(t)
-	onStageRunning(t, func(ctx context.Context, _ source.Env, out source.Out) error {
+	onStageRunning(t, func(ctx context.Context, _ api.Env, out api.Out) error {
 		for range 2 {
-			if err := out.Emit(ctx, channeltest.Batch(string(make([]byte, 8<<20))), source.Checkpoint{}); err != nil {
+			if err := out.Emit(ctx, channeltest.Batch(string(make([]byte, 8<<20))), api.Checkpoint{}); err != nil {
 				return err
 			}
 		}

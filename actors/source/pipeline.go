@@ -48,7 +48,7 @@ type pipeline struct {
 type inTransit struct {
 	plan   *plan
 	batch  *record.Slab
-	at     Checkpoint
+	at     api.Checkpoint
 	weight int64
 	call   *jvm.Pending // nil if the batch was not sent ahead
 }
@@ -98,7 +98,7 @@ func (e *emitter) startPipeline(run context.Context) (drain func()) {
 }
 
 // add takes over a batch and its plan. The caller holds emitting.
-func (q *pipeline) add(ctx context.Context, p *plan, batch *record.Slab, at Checkpoint) error {
+func (q *pipeline) add(ctx context.Context, p *plan, batch *record.Slab, at api.Checkpoint) error {
 	t := inTransit{plan: p, batch: batch, at: at, weight: int64(min(max(batch.Size(), pipelineBytes/pipelineBatches), pipelineBytes))}
 	// A source without a position cannot wait for a fixed plugin: the restart would lose all that it holds.
 	p.java = interceptor.JavaMode{Reject: at.Stream == "", Source: q.Name}

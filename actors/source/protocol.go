@@ -6,6 +6,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/internal/ask"
 	"github.com/sluicehq/sluice/internal/task"
 )
@@ -27,7 +28,7 @@ func (r Ref) PID() *actor.PID { return r.pid }
 func (r Ref) Tally() Tally { return r.spec.ledger.now() }
 
 // Counters of the source. They go on counting.
-func (r Ref) Counters() *Counters { return &r.spec.Counters }
+func (r Ref) Counters() *api.Counters { return &r.spec.Counters }
 
 // Dropped is how many records each rule left out.
 func (r Ref) Dropped() map[string]int64 { return r.spec.droppedByRule() }
@@ -61,7 +62,7 @@ type Halted struct{}
 // Messages of the source to itself, from its goroutines.
 type (
 	// made brings the source that a run has made.
-	made struct{ source Source }
+	made struct{ source api.Source }
 	// opened says that the source has got past its start. A custom Source may not be comparable.
 	opened struct{ made *made }
 	// settled says that batches have come to their end.

@@ -7,12 +7,13 @@ import (
 	"sync"
 
 	"github.com/sluicehq/sluice/actors/channel"
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/internal/ask"
 	"github.com/sluicehq/sluice/persistence"
 )
 
 // put hands shares to their channels, without waiting for the disk.
-func (e *emitter) put(ctx context.Context, shares []share, at Checkpoint) error {
+func (e *emitter) put(ctx context.Context, shares []share, at api.Checkpoint) error {
 	p := e.putter()
 	defer e.free(p)
 	tracked := at.Stream != ""
@@ -67,7 +68,7 @@ func (e *emitter) put(ctx context.Context, shares []share, at Checkpoint) error 
 
 // lagging are the channels that do not have everything up to at once they have
 // shares; of a stream that is gone all are.
-func (e *emitter) lagging(shares []share, at Checkpoint) (names []string) {
+func (e *emitter) lagging(shares []share, at api.Checkpoint) (names []string) {
 	for i, c := range e.Channels {
 		has := slices.ContainsFunc(shares, func(s share) bool { return s.channel == i }) || e.stored.has(c.StateName(), at)
 		if (!has || at.Gone) && (e.Optional == nil || !e.Optional(i)) {

@@ -7,7 +7,7 @@ import (
 )
 
 // awaitUp says whether src has started before ctx ends.
-func awaitUp(ctx context.Context, src Source) bool {
+func awaitUp(ctx context.Context, src api.Source) bool {
 	w, ok := src.(api.ReadyWaiter)
 	return !ok || w.WaitReady(ctx) == nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/internal/channeltest"
 	"github.com/sluicehq/sluice/actors/source"
+	"github.com/sluicehq/sluice/actors/source/api"
 )
 
 func TestAnInterceptorFailsByTheShareOfItsRecentEvents(t *testing.T) {
@@ -53,7 +54,7 @@ func TestAnInterceptorFailsByTheShareOfItsRecentEvents(t *testing.T) {
 // intercepting starts a source that stores the bodies in one batch, and waits until it has.
 func (s *stage) intercepting(conf map[string]string, c channel.Ref, bodies ...string) source.Ref {
 	s.conf = conf
-	s.play.run = func(ctx context.Context, _ source.Env, out source.Out) error {
+	s.play.run = func(ctx context.Context, _ api.Env, out api.Out) error {
 		if len(bodies) > 0 {
 			if err := out.Store(ctx, channeltest.Batch(bodies...)); err != nil {
 				return err

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/internal/pipeline/rewind"
 	"github.com/sluicehq/sluice/persistence"
 )
@@ -22,7 +23,7 @@ func (s *Spec) Rewind(ctx context.Context, channels []string, r rewind.Request) 
 	if err != nil {
 		return nil, err
 	}
-	src, err := New(s.Settings, Env{
+	src, err := s.Kinds.New(s.Settings, api.Env{
 		Log: s.Log, Agent: s.Agent, Name: s.Name, StateName: name, Dir: s.Dir, Compat: s.Compat,
 		Checkpoints: have.perStream(), Counters: &s.Counters, AllowExec: true, ValidateOnly: true,
 	})
@@ -62,7 +63,7 @@ func (s *Spec) applyRewind(ctx context.Context, channels []string, plan rewind.P
 			if at.Gone {
 				w.delete(s.key(c, keyPut+at.Stream))
 			} else {
-				w.set(s.key(c, keyPut+at.Stream), encodeCheckpoint(Checkpoint{Pos: at.Pos, Data: at.Data}))
+				w.set(s.key(c, keyPut+at.Stream), encodeCheckpoint(api.Checkpoint{Pos: at.Pos, Data: at.Data}))
 			}
 		}
 		w.boundary()
@@ -81,7 +82,7 @@ func (s *Spec) cannotRewind() error {
 		next = "its command decides what is read; change that, or follow files with a TAILDIR source"
 	case kind == "stress":
 		next = "it begins again at every start"
-	case !Known(kind):
+	case s.Kinds[kind] == nil:
 		next = "sluice does not know its positions; see the documentation of the plugin"
 	}
 	return fmt.Errorf("type %s cannot be rewound: %s", kind, next)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/channel"
-	"github.com/sluicehq/sluice/actors/source"
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/persistence"
@@ -20,11 +20,11 @@ const manyStreams = 1500
 
 func longStream(i int) string { return fmt.Sprintf("%s/%d", strings.Repeat("p", 2000), i) }
 
-func emitManyStreams(ctx context.Context, out source.Out) error {
+func emitManyStreams(ctx context.Context, out api.Out) error {
 	for i := range manyStreams {
 		batch := record.NewSlab(0)
 		batch.Append([]byte(sourcetest.Line(i)))
-		if err := out.Emit(ctx, batch, source.Checkpoint{Stream: longStream(i), Pos: 1}); err != nil {
+		if err := out.Emit(ctx, batch, api.Checkpoint{Stream: longStream(i), Pos: 1}); err != nil {
 			return nil
 		}
 	}
@@ -34,7 +34,7 @@ func emitManyStreams(ctx context.Context, out source.Out) error {
 func TestAChannelIsAttachedToASourceOfVeryManyStreams(t *testing.T) {
 	tier.Medium(t)
 	known := make(chan int, 1)
-	onStageRunning(t, func(ctx context.Context, env source.Env, _ source.Out) error {
+	onStageRunning(t, func(ctx context.Context, env api.Env, _ api.Out) error {
 		known <- len(env.Checkpoints)
 		return untilEnd(ctx)
 	}, func(t *testing.T, s *stage) {
@@ -64,7 +64,7 @@ func TestAChannelIsAttachedToASourceOfVeryManyStreams(t *testing.T) {
 // A memory channel writes the checkpoints of what a sink commits together with the
 // sink's state.
 func TestASinkCommitsTheBatchesOfVeryManyStreams(t *testing.T) {
-	onStageRunning(t, func(ctx context.Context, _ source.Env, out source.Out) error {
+	onStageRunning(t, func(ctx context.Context, _ api.Env, out api.Out) error {
 		return emitManyStreams(ctx, out)
 	}, func(t *testing.T, s *stage) {
 		c := s.channel("c1", manyStreams)
@@ -87,7 +87,7 @@ func TestASinkCommitsTheBatchesOfVeryManyStreams(t *testing.T) {
 }
 
 // onStageRunning is onStage with the source's Run given.
-func onStageRunning(t *testing.T, run func(context.Context, source.Env, source.Out) error, fn func(t *testing.T, s *stage)) {
+func onStageRunning(t *testing.T, run func(context.Context, api.Env, api.Out) error, fn func(t *testing.T, s *stage)) {
 	onStage(t, func(t *testing.T, s *stage) {
 		s.play.run = run
 		fn(t, s)

@@ -31,18 +31,19 @@ import (
 type Spec struct {
 	Agent, Name string
 	Settings    topologies.Settings
+	Kinds       Kinds
 	Channels    []channel.Ref // in the order of the names
 	Optional    func(i int) bool
 	Dir         string
 	Compat      bool
 	AllowExec   bool
-	Inside      clientprops.Inside // see Env
+	Inside      clientprops.Inside // see api.Env
 	// Whole is true where one batch is one request: it is never cut.
 	Whole    bool
 	Store    *persistence.Store
 	Tree     *supervise.Tree
 	Log      *slog.Logger
-	Counters Counters
+	Counters api.Counters
 	// DeadLetters is the file for the events that interceptors reject.
 	DeadLetters string
 	// TapIn and TapOut are before and after the interceptors. They may be nil.
@@ -116,9 +117,6 @@ func Spawn(ctx Spawner, spec *Spec) (Ref, error) {
 
 // JavaCounters are what the source and its parts count themselves if they are Java classes, by group and name.
 func (s *Spec) JavaCounters() map[string]map[string]string { return s.java.Groups() }
-
-// Known says whether there is a source of the kind.
-func Known(kind string) bool { return makers[kind] != nil }
 
 // AwaitRun returns when the latest run is over, for whoever changes the Spec of
 // a source whose actor has stopped.
@@ -208,7 +206,7 @@ func (s *Spec) once(ctx context.Context, end context.CancelCauseFunc, self *acto
 			return err
 		}
 	}
-	src, err := New(s.Settings, Env{
+	src, err := s.Kinds.New(s.Settings, api.Env{
 		Log: s.Log, Agent: s.Agent, Name: s.Name, Dir: s.Dir, Compat: s.Compat, AllowExec: s.AllowExec, Inside: s.Inside,
 		Checkpoints: have.perStream(), Counters: &s.Counters, RecordFields: s.RecordFields, StateName: stateName,
 	})

@@ -10,7 +10,7 @@ import (
 type watched = api.ProblemReporter
 
 // watch has Trouble ask src until the returned function is called.
-func (s *Spec) watch(src Source) (end func()) {
+func (s *Spec) watch(src api.Source) (end func()) {
 	if w, ok := src.(watched); ok {
 		s.watched.Store(&w)
 	}

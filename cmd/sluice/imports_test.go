@@ -48,6 +48,49 @@ func TestImportsGoDownTheLayers(t *testing.T) {
 	})
 }
 
+// notConnectors are the packages below actors/source/internal and actors/sink/internal that the
+// actors themselves need. The two java packages drive plugins, which are in no table.
+var notConnectors = []string{
+	"source/internal/batching", "source/internal/csvtext", "source/internal/java", "source/internal/wait",
+	"sink/internal/java", "sink/internal/landed", "sink/internal/private", "sink/internal/refusal", "sink/internal/rewrite",
+}
+
+func isConnector(pkg string) bool {
+	name, _ := strings.CutPrefix(pkg, "actors/")
+	return (strings.HasPrefix(name, "source/internal/") || strings.HasPrefix(name, "sink/internal/")) && !slices.Contains(notConnectors, name)
+}
+
+// One such import would link every program and test that shows a status with Iceberg, Arrow and the SQL drivers.
+func TestTheAgentAndTheAdminAPIReachNoConnector(t *testing.T) {
+	imports := map[string][]string{}
+	sources(t, func(name string, file *ast.File, _ func(ast.Node) token.Position) {
+		for _, i := range file.Imports {
+			full, _ := strconv.Unquote(i.Path.Value)
+			if imported, ours := strings.CutPrefix(full, module+"/"); ours && !strings.HasSuffix(name, "_test.go") {
+				imports[path.Dir(name)] = append(imports[path.Dir(name)], imported)
+			}
+		}
+	})
+	seen := map[string]bool{}
+	var follow func(pkg, chain string)
+	follow = func(pkg, chain string) {
+		if isConnector(pkg) {
+			t.Errorf("%s: pass the connector in, through actors/source/builtin or actors/sink/builtin", chain)
+		} else if !seen[pkg] {
+			seen[pkg] = true
+			for _, imported := range imports[pkg] {
+				follow(imported, chain+" imports "+imported)
+			}
+		}
+	}
+	for _, pkg := range []string{"actors/agent", "actors/source", "actors/sink", "runtime/admin"} {
+		if imports[pkg] == nil {
+			t.Errorf("there is no package %s", pkg)
+		}
+		follow(pkg, pkg)
+	}
+}
+
 // Tests may use the libraries, as a check that is independent of the table.
 func TestOnlyTheCodecTableImportsCompressionLibraries(t *testing.T) {
 	const table = "internal/encoding/compression"

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	sinks "github.com/sluicehq/sluice/actors/sink/builtin"
+	sources "github.com/sluicehq/sluice/actors/source/builtin"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/runtime/internal/fleet/edge"
 	"github.com/sluicehq/sluice/runtime/internal/registry/declared"
@@ -72,7 +74,8 @@ func (l loader) load(d deploy.Definition) (*topologies.Topology, []topologies.Fa
 		l.policy.Confine(t)
 	}
 	t.DigestFiles()
-	faults = agent.Reconsider(t, append(faults, agent.Check(t, faults)...))
+	builtIn := agent.Kinds{Sources: sources.Kinds(), Sinks: sinks.Kinds(nil)}
+	faults = agent.Reconsider(t, append(faults, builtIn.Check(t, faults)...))
 	faults = load.LeaveToHosts(t, append(faults, uncheckedServers(t, d.Properties)...))
 	faults = append(faults, declared.Check(t.Schemas)...)
 	topologies.SortFaults(faults)

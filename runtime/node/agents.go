@@ -11,6 +11,8 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/controller"
+	sinks "github.com/sluicehq/sluice/actors/sink/builtin"
+	sources "github.com/sluicehq/sluice/actors/source/builtin"
 	"github.com/sluicehq/sluice/actors/tap"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/pipeline/stopreport"
@@ -213,7 +215,7 @@ func (h *agentHost) change(ctx context.Context, name string, old, next *topologi
 			return err
 		}
 		h.idle.setStarting(a.StateName())
-		started, err := agent.Start(ctx, h.agentEnv(name), a)
+		started, err := agent.Start(ctx, h.agentEnv(name, a.Name), a)
 		if err != nil {
 			return err
 		}
@@ -247,16 +249,22 @@ func (h *agentHost) remove(ctx context.Context, name string) {
 	delete(h.agents, name)
 }
 
-func (h *agentHost) agentEnv(topology string) agent.Env {
-	return agent.Env{
+func (h *agentHost) agentEnv(topology, name string) agent.Env {
+	topics := h.sinkTopics(name)
+	env := agent.Env{
+		Kinds:    agent.Kinds{Sources: sources.Kinds(), Sinks: sinks.Kinds(topics)},
 		Topology: topology, Store: h.env.store, Tree: h.env.tree, Log: h.env.Log, Dir: h.env.Config.Dir,
 		DeadLetters: h.deadLetters.Store(), Identities: h.identities, Drain: h.env.Config.Drain,
-		AllowExec: h.env.Config.AllowExec, Fatal: h.env.Fatal, Topics: h.sinkTopics(), Cluster: h.kafka.insideAddr(), Inside: h.kafka.inside,
+		AllowExec: h.env.Config.AllowExec, Fatal: h.env.Fatal, Cluster: h.kafka.insideAddr(), Inside: h.kafka.inside,
 		Taps: h.taps, Schemas: h.schemas.decoder, Account: h.env.Account,
 		Lost:    func(loss error) { h.noteLoss(topology, loss) },
 		Pauses:  sharedPauses{h.cluster, topology},
 		Lineage: func() lineage.Lineage { return cmp.Or(h.cluster.metadata(), new(controller.Image)).Lineage() },
 	}
+	if topics != nil {
+		env.IsOwnCluster = topics.Here
+	}
+	return env
 }
 
 // An agentFinder returns the agent of a name, if it runs on this node.

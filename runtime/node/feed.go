@@ -14,7 +14,6 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/producer"
-	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/runtime/internal/inprocess"
 	"github.com/sluicehq/sluice/runtime/internal/security/acl"
@@ -35,15 +34,15 @@ type topics struct {
 	left int   // of the block of numbers
 }
 
-var _ sink.Topics = (*topics)(nil)
+var _ producer.Topics = (*topics)(nil)
 
-// sinkTopics is what the sinks of the node's agents write to; nil where there are
+// sinkTopics is what the sinks of an agent write to, as its principal; nil where there are
 // no topics.
-func (h *agentHost) sinkTopics() sink.Topics {
+func (h *agentHost) sinkTopics(agent string) producer.Topics {
 	if h.cluster.Broker() == nil {
 		return h.env.Topics
 	}
-	return h.topics
+	return agentTopics{h.topics, inprocess.Identity{Agent: agent}}
 }
 
 // insideAddr is where Kafka clients among the node's agents find its topics; "" where
@@ -147,7 +146,7 @@ func loopback(host string) bool {
 	return strings.EqualFold(host, "localhost") || ip != nil && ip.IsLoopback()
 }
 
-func (t *topics) Topic(ctx context.Context, name string) (sink.Topic, error) {
+func (t *topics) Topic(ctx context.Context, name string) (producer.Topic, error) {
 	return t.topic(ctx, inprocess.Identity{}, name)
 }
 
@@ -157,12 +156,7 @@ type agentTopics struct {
 	id inprocess.Identity
 }
 
-// ForAgent returns the topics for the sinks of an agent, which act as its principal.
-func (t *topics) ForAgent(name string) sink.Topics {
-	return agentTopics{t, inprocess.Identity{Agent: name}}
-}
-
-func (t agentTopics) Topic(ctx context.Context, name string) (sink.Topic, error) {
+func (t agentTopics) Topic(ctx context.Context, name string) (producer.Topic, error) {
 	return t.topic(ctx, t.id, name)
 }
 
@@ -211,27 +205,27 @@ func (t *topics) checkWrite(id inprocess.Identity, name string, declared bool) e
 
 // topic finds a topic that id may write to. A sink asks in every delivery, and appends
 // to no topic without asking, whichever node leads it.
-func (t *topics) topic(ctx context.Context, id inprocess.Identity, name string) (sink.Topic, error) {
+func (t *topics) topic(ctx context.Context, id inprocess.Identity, name string) (producer.Topic, error) {
 	if err := controller.CheckName(name); err != nil {
-		return sink.Topic{}, fmt.Errorf("topic %s: %w: %w", name, sink.ErrNoTopic, err)
+		return producer.Topic{}, fmt.Errorf("topic %s: %w: %w", name, producer.ErrNoTopic, err)
 	}
 	if err := t.authorize(id, acl.Write, name); err != nil {
-		return sink.Topic{}, err
+		return producer.Topic{}, err
 	}
 	control := t.cluster.Broker().Controller()
 	is, ok := control.Image().Topic(name)
 	if !ok {
 		if err := t.make(ctx, id, name); err != nil {
-			return sink.Topic{}, fmt.Errorf("topic %s: %w", name, err)
+			return producer.Topic{}, fmt.Errorf("topic %s: %w", name, err)
 		}
 		if is, ok = control.Image().Topic(name); !ok {
-			return sink.Topic{}, fmt.Errorf("topic %s is not in this node's metadata yet", name)
+			return producer.Topic{}, fmt.Errorf("topic %s is not in this node's metadata yet", name)
 		}
 	}
 	if is.Internal {
-		return sink.Topic{}, fmt.Errorf("topic %s: %w: it is an internal topic", name, sink.ErrNoTopic)
+		return producer.Topic{}, fmt.Errorf("topic %s: %w: it is an internal topic", name, producer.ErrNoTopic)
 	}
-	return sink.Topic{ID: is.ID, Partitions: int32(len(is.Partitions))}, nil
+	return producer.Topic{ID: is.ID, Partitions: int32(len(is.Partitions))}, nil
 }
 
 func (t *topics) make(ctx context.Context, id inprocess.Identity, name string) error {
@@ -295,6 +289,6 @@ func (t *topics) Feeder(ctx context.Context) (int64, error) {
 
 // ownCluster says whether an agent with these bootstrap servers uses this node's cluster.
 func (h *agentHost) ownCluster(servers string) bool {
-	topics := h.sinkTopics()
+	topics := h.sinkTopics("")
 	return topics != nil && (servers == "" || topics.Here(servers))
 }

@@ -15,7 +15,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/broker"
-	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/actors/producer"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/encryption"
@@ -41,7 +41,7 @@ type Options struct {
 	// Keys encrypt the store if Config names no key file.
 	Keys *encryption.Keyring
 	// Topics are what the sinks of a node without a broker write to as this-node:9092; it may be nil.
-	Topics sink.Topics
+	Topics producer.Topics
 	// Account is that of agent.Env.
 	Account func(status func() agent.Status)
 	// OnDisconnect, unless nil, is called when Stop disconnects the clients, to close listeners that write to the node.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -26,10 +26,10 @@ type node struct {
 	records []string // the channel
 	taken   int      // records delivered since the start
 	settled int      // records committed
-	state   sink.State
+	state   api.State
 	replays bool
 
-	sink    sink.Sink
+	sink    api.Sink
 	durable bool
 	stopAt  int // the step at which the process ends; 0: none
 	process *process
@@ -54,7 +54,7 @@ func (p *process) stop() { p.end.Do(func() { close(p.ended) }) }
 func (p *process) hasEnded() bool { return task.Closed(p.ended) }
 
 func newNode(t *testing.T, target Target, records int) *node {
-	n := &node{t: t, target: target, state: sink.State{}, replays: true, random: rand.New(rand.NewPCG(1, 2))}
+	n := &node{t: t, target: target, state: api.State{}, replays: true, random: rand.New(rand.NewPCG(1, 2))}
 	n.add(records)
 	return n
 }
@@ -78,9 +78,9 @@ func (n *node) open() {
 	n.taken, n.steps, n.process = n.settled, 0, p
 	state := cloned(n.state)
 	n.mu.Unlock()
-	s, err := n.target.New(sink.Env{
-		Log: quiet(), Agent: "a1", Name: "k1", State: state, Replays: n.replays, Counters: &sink.Counters{}, Sole: true,
-		Keep: func(_ context.Context, state sink.State) error { return n.keep(p, state) },
+	s, err := n.target.New(api.Env{
+		Log: quiet(), Agent: "a1", Name: "k1", State: state, Replays: n.replays, Counters: &api.Counters{}, Sole: true,
+		Keep: func(_ context.Context, state api.State) error { return n.keep(p, state) },
 		DeadLetter: func(_ *record.Slab, i int, code, reason string) {
 			n.t.Errorf("record %d went to the dead letters: %s: %s", i, code, reason)
 		},
@@ -89,7 +89,7 @@ func (n *node) open() {
 		n.t.Fatalf("open the sink: %v", err)
 	}
 	n.sink, p.closeSink = s, sync.OnceValue(s.Close)
-	_, n.durable = s.(sink.Durable)
+	_, n.durable = s.(api.Durable)
 }
 
 // crash leaves the sink as it is, and never speaks to it again until the test
@@ -131,7 +131,7 @@ func (n *node) closed() bool {
 func (n *node) ended() bool { return n.process.hasEnded() }
 
 // keep is Env.Keep of the sink that p started: it commits state on its own.
-func (n *node) keep(p *process, state sink.State) error {
+func (n *node) keep(p *process, state api.State) error {
 	n.mu.Lock()
 	lives := n.pass(p)
 	if lives {
@@ -248,9 +248,9 @@ func (n *node) survives() bool {
 
 // part is what is pending, with the records it stands for.
 type part struct {
-	pending sink.Pending
+	pending api.Pending
 	until   int
-	state   sink.State
+	state   api.State
 	err     error
 	synced  bool
 }
@@ -265,8 +265,8 @@ func (p *part) sync() {
 // pending asks the sink for what it has delivered; nil when the process ended.
 func (n *node) pending() *part {
 	p := &part{until: n.taken}
-	if d, ok := n.sink.(sink.Durable); ok {
-		pending := make(chan sink.Pending, 1)
+	if d, ok := n.sink.(api.Durable); ok {
+		pending := make(chan api.Pending, 1)
 		if n.call(func() error { pending <- d.Pending(); return nil }) == nil {
 			p.pending = <-pending
 		}
@@ -303,7 +303,7 @@ func (n *node) commit(p *part) {
 }
 
 // merge commits state. Under mu.
-func (n *node) merge(state sink.State) {
+func (n *node) merge(state api.State) {
 	for name, value := range state {
 		if value == nil {
 			delete(n.state, name)
@@ -313,7 +313,7 @@ func (n *node) merge(state sink.State) {
 	}
 }
 
-func cloned(state sink.State) sink.State {
+func cloned(state api.State) api.State {
 	c := maps.Clone(state)
 	for name := range c {
 		c[name] = bytes.Clone(c[name])
@@ -323,11 +323,11 @@ func cloned(state sink.State) sink.State {
 
 // batch is up to count records from first on, in two views: the second begins
 // in the middle of its slab.
-func (n *node) batch(first, count int) (*sink.Batch, func()) {
+func (n *node) batch(first, count int) (*api.Batch, func()) {
 	bodies := n.records[first:min(first+count, len(n.records))]
 	half := len(bodies) / 2
 	a, b := n.slab(bodies[:half]), n.slab(slices.Concat([]string{"not to be delivered"}, bodies[half:], []string{"nor this"}))
-	batch := &sink.Batch{
+	batch := &api.Batch{
 		Channel: "c1", First: record.Offset(first),
 		Views: []record.View{{Slab: a, Count: half}, {Slab: b, First: 1, Count: len(bodies) - half}},
 	}

@@ -16,13 +16,13 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/actors/sink/api"
 )
 
 // Target is a place that a sink writes to.
 type Target struct {
 	// New makes a sink that writes to the target, upon what is there already.
-	New func(env sink.Env) (sink.Sink, error)
+	New func(env api.Env) (api.Sink, error)
 	// Headers are given to every record.
 	Headers map[string]string
 	// Read is the bodies of all records that stand in the target, in order.

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -26,7 +25,7 @@ type Record struct {
 // Batch is a batch as it came out of a source.
 type Batch struct {
 	Records []Record
-	At      source.Checkpoint
+	At      api.Checkpoint
 	Stored  bool // came by Store
 	Time    int64
 }
@@ -44,10 +43,10 @@ type Out struct {
 	waiting int // calls of Emit while full
 }
 
-var _ source.Out = (*Out)(nil)
+var _ api.Out = (*Out)(nil)
 
 // Emit keeps batch; it blocks while the channel is full.
-func (o *Out) Emit(ctx context.Context, batch *record.Slab, at source.Checkpoint) error {
+func (o *Out) Emit(ctx context.Context, batch *record.Slab, at api.Checkpoint) error {
 	defer batch.Release()
 	o.mu.Lock()
 	o.waiting++
@@ -83,11 +82,11 @@ func (o *Out) Store(ctx context.Context, batch *record.Slab) error {
 		o.changed.Wake()
 		return api.ErrChannelFull
 	}
-	o.keep(batch, source.Checkpoint{}, true)
+	o.keep(batch, api.Checkpoint{}, true)
 	return nil
 }
 
-func (o *Out) keep(batch *record.Slab, at source.Checkpoint, stored bool) {
+func (o *Out) keep(batch *record.Slab, at api.Checkpoint, stored bool) {
 	b := Batch{At: at, Stored: stored, Time: batch.Time()}
 	for i := range batch.Len() {
 		r := Record{Body: string(batch.Body(i)), Headers: map[string]string{}}
@@ -142,7 +141,7 @@ func (o *Out) Bodies() []string {
 }
 
 // Settle tells src that the next n batches are settled; n < 0 is all of them.
-func (o *Out) Settle(src source.Source, n int) {
+func (o *Out) Settle(src api.Source, n int) {
 	for ; n != 0; n-- {
 		o.mu.Lock()
 		if o.settled == len(o.batches) {
@@ -159,7 +158,7 @@ func (o *Out) Settle(src source.Source, n int) {
 }
 
 // SettleAlways settles every batch as it comes, until ctx ends.
-func (o *Out) SettleAlways(ctx context.Context, src source.Source) {
+func (o *Out) SettleAlways(ctx context.Context, src api.Source) {
 	for ctx.Err() == nil {
 		wait := o.changed.Next()
 		o.Settle(src, -1)
@@ -171,15 +170,15 @@ func (o *Out) SettleAlways(ctx context.Context, src source.Source) {
 }
 
 // Checkpoints are what a node would have stored of the first n batches.
-func (o *Out) Checkpoints(n int) map[string][]source.Checkpoint {
-	stored := map[string][]source.Checkpoint{}
+func (o *Out) Checkpoints(n int) map[string][]api.Checkpoint {
+	stored := map[string][]api.Checkpoint{}
 	for _, b := range o.Batches()[:n] {
 		switch {
 		case b.At.Stream == "":
 		case b.At.Gone:
 			delete(stored, b.At.Stream)
 		default:
-			stored[b.At.Stream] = []source.Checkpoint{b.At}
+			stored[b.At.Stream] = []api.Checkpoint{b.At}
 		}
 	}
 	return stored

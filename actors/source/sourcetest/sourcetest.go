@@ -12,6 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/sluicehq/sluice/actors/source"
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -22,7 +23,7 @@ type Place struct {
 	// Feed makes the source see the records first to first+n-1, whose bodies
 	// are Body(i). It returns when they are on their way, and sends again what
 	// the source refuses. Nil where the source makes its records itself.
-	Feed func(ctx context.Context, src source.Source, first, n int) error
+	Feed func(ctx context.Context, src api.Source, first, n int) error
 	// Body is the body of record i; nil means Line.
 	Body func(i int) string
 
@@ -31,7 +32,9 @@ type Place struct {
 
 // Subject is a kind of source to be judged.
 type Subject struct {
+	// Kind names a built-in kind, and New is its constructor.
 	Kind string
+	New  api.Factory
 	// Custom is judged instead of a built-in Kind: what runtime/component.SourceKind returns.
 	Custom *kinds.Kind
 	// Place makes a fresh place. Settings should hold a batch size of about 10.
@@ -48,33 +51,33 @@ func Line(i int) string { return fmt.Sprintf("record %06d", i) }
 
 // Env is the environment of a test's source: everything is allowed, logs go to
 // the test.
-func Env(t testing.TB) source.Env {
-	return source.Env{
+func Env(t testing.TB) api.Env {
+	return api.Env{
 		Log:       slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})),
 		Agent:     "a1",
 		Name:      "r1",
 		Dir:       t.TempDir(),
 		AllowExec: true,
-		Counters:  new(source.Counters),
+		Counters:  new(api.Counters),
 	}
 }
 
-// New makes a source of kind, or ends the test.
-func New(t testing.TB, kind string, settings map[string]string, env source.Env) source.Source {
+// New makes a source of a built-in kind with its factory, or ends the test.
+func New(t testing.TB, factory api.Factory, kind string, settings map[string]string, env api.Env) api.Source {
 	t.Helper()
-	src, err := source.New(topologies.SettingsOf(kinds.Source, kind, settings).WithCompat(env.Compat), env)
+	src, err := factory(topologies.SettingsOf(kinds.Source, kind, settings).WithCompat(env.Compat), env)
 	if err != nil {
 		t.Fatalf("make a %s source: %v", kind, err)
 	}
 	return src
 }
 
-func (s Subject) newSource(t *testing.T, p Place, env source.Env) source.Source {
+func (s Subject) newSource(t *testing.T, p Place, env api.Env) api.Source {
 	t.Helper()
 	if s.Custom == nil {
-		return New(t, s.Kind, p.Settings, env)
+		return New(t, s.New, s.Kind, p.Settings, env)
 	}
-	src, err := source.New(topologies.CustomSettings(*s.Custom, p.Settings), env)
+	src, err := source.Kinds{}.New(topologies.CustomSettings(*s.Custom, p.Settings), env)
 	if err != nil {
 		t.Fatalf("make a %s source: %v", s.Custom.Name, err)
 	}
@@ -90,7 +93,7 @@ type Running struct {
 }
 
 // Start runs src into out until Stop, or until the test ends.
-func Start(t testing.TB, src source.Source, out source.Out) *Running {
+func Start(t testing.TB, src api.Source, out api.Out) *Running {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &Running{t: t, cancel: cancel, done: make(chan struct{})}
 	go func() {
@@ -253,7 +256,7 @@ func (s Subject) crossesNoCheckpoint(t *testing.T) {
 }
 
 // runOnce runs a new source on what is stored until n records have come.
-func (s Subject) runOnce(t *testing.T, p Place, stored map[string][]source.Checkpoint, first, feed, n int) *Out {
+func (s Subject) runOnce(t *testing.T, p Place, stored map[string][]api.Checkpoint, first, feed, n int) *Out {
 	t.Helper()
 	defer checkLeaks(t)()
 	env := Env(t)
@@ -266,7 +269,7 @@ func (s Subject) runOnce(t *testing.T, p Place, stored map[string][]source.Check
 	return out
 }
 
-func (s Subject) feed(t *testing.T, p Place, src source.Source, first, n int) {
+func (s Subject) feed(t *testing.T, p Place, src api.Source, first, n int) {
 	t.Helper()
 	fed := s.feedBeside(t, p, src, first, n)
 	<-fed.done
@@ -281,7 +284,7 @@ type feeding struct {
 	err    error
 }
 
-func (s Subject) feedBeside(t *testing.T, p Place, src source.Source, first, n int) *feeding {
+func (s Subject) feedBeside(t *testing.T, p Place, src api.Source, first, n int) *feeding {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	f := &feeding{cancel: cancel, done: make(chan struct{})}
 	if p.Feed == nil {
@@ -364,7 +367,7 @@ func bodies(batches []Batch) []string {
 }
 
 // settleAlways settles beside the source; the answer ends it.
-func settleAlways(src source.Source, out *Out) (stop func()) {
+func settleAlways(src api.Source, out *Out) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() { defer close(done); out.SettleAlways(ctx, src) }()

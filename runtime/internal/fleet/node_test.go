@@ -15,7 +15,7 @@ import (
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/broker/brokertest"
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/actors/producer"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/inprocess"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
@@ -36,8 +36,8 @@ func newService(t *testing.T) (*Service, *broker.Broker) {
 	s := New(Node{
 		Log: log, Peers: peers, Broker: func() (*broker.Broker, error) { return b, nil }, Current: func() bool { return true },
 		CheckBatch: kafka.New(kafka.Options{Broker: b, Log: log, Quotas: kafka.NewQuotas()}).CheckBatch,
-		Topic: func(context.Context, inprocess.Identity, string) (sink.Topic, error) {
-			return sink.Topic{Partitions: 1}, nil
+		Topic: func(context.Context, inprocess.Identity, string) (producer.Topic, error) {
+			return producer.Topic{Partitions: 1}, nil
 		},
 	}, nil)
 	peers.Serve(s, log)

@@ -16,7 +16,6 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/producer"
-	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -42,7 +41,7 @@ type Node struct {
 	// Current reports whether the node hears from the controller, and so would learn of a revocation.
 	Current func() bool
 	// Topic finds a topic, if the ACLs let the client write to it.
-	Topic func(ctx context.Context, client inprocess.Identity, name string) (sink.Topic, error)
+	Topic func(ctx context.Context, client inprocess.Identity, name string) (producer.Topic, error)
 	// CheckWrite says why Topic would fail, and changes nothing. declared says that the topic is about to be created.
 	CheckWrite func(client inprocess.Identity, topic string, declared bool) error
 	// CheckBatch validates a batch as Produce does, and returns how long quotas delay the answer.

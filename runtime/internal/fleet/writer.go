@@ -9,7 +9,6 @@ import (
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/producer"
-	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -36,7 +35,7 @@ func (w writer) serve(ctx context.Context, h *storedHost, address string, f Fram
 	}
 	topic, err := w.node.Topic(ctx, inprocess.Identity{Caller: security.Principal(h.Principal), Host: address}, p.Topic)
 	switch {
-	case errors.Is(err, sink.ErrNoTopic):
+	case errors.Is(err, producer.ErrNoTopic):
 		return nil, Refuse("%v", err)
 	case err != nil:
 		return nil, err

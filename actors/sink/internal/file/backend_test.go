@@ -100,7 +100,7 @@ func TestARecordIsKeptUntilThePublishedNameIsSynced(t *testing.T) {
 	s, err := file.NewLines(func(at file.Location) (file.Backend, error) {
 		b, err := local.Open(at)
 		return unsyncedNames{b, &failing}, err
-	}, w.env(true).API(), t.TempDir(), ".tmp", 1)
+	}, w.env(true), t.TempDir(), ".tmp", 1)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/local"
@@ -54,11 +53,11 @@ func (w remoteWriter) Close() error {
 	return api.ErrUnavailable
 }
 
-func (b remoteBackend) lines(t *testing.T, w *world, dir, suffix string) sink.Sink {
+func (b remoteBackend) lines(t *testing.T, w *world, dir, suffix string) api.Sink {
 	s, err := file.NewLines(func(at file.Location) (_ file.Backend, err error) {
 		b.Backend, err = local.Open(at)
 		return b, err
-	}, w.env(true).API(), dir, suffix, 1)
+	}, w.env(true), dir, suffix, 1)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,8 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/sink"
-	"github.com/sluicehq/sluice/actors/sink/internal/kindtest"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/sinktest"
 	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -26,7 +25,7 @@ func rollTarget(t *testing.T, texts map[string]string) sinktest.Target {
 	dir := t.TempDir()
 	texts["sink.directory"] = dir
 	return sinktest.Target{
-		New:  kindtest.Maker("file_roll", texts),
+		New:  maker("file_roll", texts),
 		Read: func(t *testing.T) []string { return linesOf(t, dir) },
 		Break: func(t *testing.T) func() {
 			return sinktest.LimitFiles(t, 10)
@@ -78,38 +77,38 @@ func linesOf(t *testing.T, dir string) []string {
 }
 
 // envOf is an Env with a store that takes everything.
-func envOf(t testing.TB) sink.Env {
-	return sink.Env{
-		Log: slog.New(slog.DiscardHandler), Agent: "a1", Name: "k1", State: sink.State{}, Replays: true, Counters: &sink.Counters{},
-		Keep:       func(context.Context, sink.State) error { return nil },
+func envOf(t testing.TB) api.Env {
+	return api.Env{
+		Log: slog.New(slog.DiscardHandler), Agent: "a1", Name: "k1", State: api.State{}, Replays: true, Counters: &api.Counters{},
+		Keep:       func(context.Context, api.State) error { return nil },
 		DeadLetter: func(_ *record.Slab, i int, code, reason string) { t.Errorf("record %d: %s: %s", i, code, reason) },
 	}
 }
 
-func rolling(t *testing.T, env sink.Env, texts map[string]string) (sink.Durable, string) {
+func rolling(t *testing.T, env api.Env, texts map[string]string) (api.Durable, string) {
 	t.Helper()
 	if texts["sink.directory"] == "" {
 		texts["sink.directory"] = t.TempDir()
 	}
 	s := makeSink(t, "file_roll", texts, env)
-	return s.(sink.Durable), texts["sink.directory"]
+	return s.(api.Durable), texts["sink.directory"]
 }
 
 // put writes one record and commits it.
-func put(t *testing.T, s sink.Durable, body string) {
+func put(t *testing.T, s api.Durable, body string) {
 	t.Helper()
 	slab := record.NewSlab(64)
 	defer slab.Release()
 	slab.Append([]byte(body))
 	slab.SetCommon("k", []byte("v"))
 	slab.SetCommon("k2", []byte("v2"))
-	if err := s.Deliver(t.Context(), &sink.Batch{Views: []record.View{{Slab: slab, Count: 1}}}); err != nil {
+	if err := s.Deliver(t.Context(), &api.Batch{Views: []record.View{{Slab: slab, Count: 1}}}); err != nil {
 		t.Fatal(err)
 	}
 	settle(t, s)
 }
 
-func settle(t *testing.T, s sink.Durable) {
+func settle(t *testing.T, s api.Durable) {
 	t.Helper()
 	if p := s.Pending(); p != nil {
 		if _, err := p.Sync(); err != nil {
@@ -263,7 +262,7 @@ func TestFileRollWaitsForItsDirectory(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "logs")
 	env := envOf(t)
 	texts := map[string]string{"sink.directory": dir, "sink.rollInterval": "0"}
-	if _, err := kindtest.Maker("file_roll", texts)(env); err == nil || !strings.Contains(err.Error(), dir) {
+	if _, err := maker("file_roll", texts)(env); err == nil || !strings.Contains(err.Error(), dir) {
 		t.Fatalf("start without the directory: got %v, want an error that names it", err)
 	}
 	if err := os.Mkdir(dir, 0o755); err != nil {
@@ -277,7 +276,7 @@ func TestFileRollWaitsForItsDirectory(t *testing.T) {
 	slab := record.NewSlab(64)
 	defer slab.Release()
 	slab.Append([]byte("one"))
-	batch := &sink.Batch{Views: []record.View{{Slab: slab, Count: 1}}}
+	batch := &api.Batch{Views: []record.View{{Slab: slab, Count: 1}}}
 	for range 2 {
 		if err := s.Deliver(t.Context(), batch); err == nil || !strings.Contains(err.Error(), dir) {
 			t.Fatalf("deliver without the directory: got %v, want an error that names it", err)
@@ -334,7 +333,7 @@ func TestFileRollRefusesSettingsThatCannotWork(t *testing.T) {
 		if _, ok := texts["sink.directory"]; !ok {
 			texts["sink.directory"] = t.TempDir()
 		}
-		if _, err := kindtest.Maker("file_roll", texts)(envOf(t)); err == nil {
+		if _, err := maker("file_roll", texts)(envOf(t)); err == nil {
 			t.Errorf("%v: accepted, want an error", texts)
 		}
 	}
@@ -349,14 +348,14 @@ func BenchmarkFileRoll(b *testing.B) {
 	for range lines {
 		slab.Append(bytes.Repeat([]byte("x"), length-1))
 	}
-	batch := &sink.Batch{Views: []record.View{{Slab: slab, Count: lines}}}
+	batch := &api.Batch{Views: []record.View{{Slab: slab, Count: lines}}}
 	b.SetBytes(lines * length)
 	b.ReportAllocs()
 	for b.Loop() {
 		if err := s.Deliver(context.Background(), batch); err != nil {
 			b.Fatal(err)
 		}
-		s.(sink.Durable).Pending().Committed()
+		s.(api.Durable).Pending().Committed()
 	}
 	b.StopTimer()
 	if err := s.Close(); err != nil {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -60,7 +60,7 @@ func TestASinkBeginsANewFileWhenItsFileIsDeleted(t *testing.T) {
 		},
 	} {
 		w, dir := &world{}, t.TempDir()
-		s, err := sink.New(topologies.SettingsOf(kinds.Sink, kind, settings(dir)), w.env(true))
+		s, err := fileKinds.New(topologies.SettingsOf(kinds.Sink, kind, settings(dir)), w.env(true))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -69,7 +69,7 @@ func TestASinkBeginsANewFileWhenItsFileIsDeleted(t *testing.T) {
 			t.Fatal(err)
 		}
 		deliver(t, s, "after")
-		s.(sink.Abandoner).Abandon()
+		s.(api.Abandoner).Abandon()
 		if got := lineFiles(t, dir); !slices.Equal(got, []string{"after"}) {
 			t.Errorf("%s: the directory holds %q, want what came after the deletion", kind, got)
 		}

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/actors/sink/api"
 )
 
 // A log channel does not go back with one node's disk, so it would not deliver those events again.
@@ -18,8 +18,8 @@ func TestTheStateOfAnOldDiskTruncatesNoCommittedEvent(t *testing.T) {
 	if err := unix.Setxattr(t.TempDir(), "user.probe", []byte{1}, 0); err != nil {
 		t.Skipf("skipped: no extended attributes: %v", err)
 	}
-	env, kept := envOf(t), sink.State{}
-	env.Keep = func(_ context.Context, state sink.State) error {
+	env, kept := envOf(t), api.State{}
+	env.Keep = func(_ context.Context, state api.State) error {
 		maps.Copy(kept, state)
 		return nil
 	}

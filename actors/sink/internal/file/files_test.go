@@ -15,11 +15,16 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
+	"github.com/sluicehq/sluice/actors/sink/internal/file/hdfs"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/local"
-	"github.com/sluicehq/sluice/actors/sink/internal/kindtest"
+	"github.com/sluicehq/sluice/actors/sink/internal/file/s3"
+	"github.com/sluicehq/sluice/actors/sink/internal/file/webhdfs"
 	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // lineFiles are the lines of all files below dir, by path: the files that are
@@ -55,24 +60,24 @@ func lineFiles(t *testing.T, dir string) []string {
 // world is a store for one sink's state.
 type world struct {
 	mu    sync.Mutex // a conversion calls Keep beside a commit
-	state sink.State
+	state api.State
 	log   bytes.Buffer
 }
 
-func (w *world) env(replays bool) sink.Env {
-	state := sink.State{}
+func (w *world) env(replays bool) api.Env {
+	state := api.State{}
 	maps.Copy(state, w.state)
-	return sink.Env{
-		Log: slog.New(slog.NewTextHandler(&w.log, nil)), Name: "k1", State: state, Replays: replays, Counters: &sink.Counters{},
-		Keep: func(_ context.Context, s sink.State) error { w.merge(s); return nil },
+	return api.Env{
+		Log: slog.New(slog.NewTextHandler(&w.log, nil)), Name: "k1", State: state, Replays: replays, Counters: &api.Counters{},
+		Keep: func(_ context.Context, s api.State) error { w.merge(s); return nil },
 	}
 }
 
-func (w *world) merge(s sink.State) {
+func (w *world) merge(s api.State) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.state == nil {
-		w.state = sink.State{}
+		w.state = api.State{}
 	}
 	for k, v := range s {
 		if w.state[k] = v; v == nil {
@@ -82,9 +87,9 @@ func (w *world) merge(s sink.State) {
 }
 
 // commit makes what s has pending durable.
-func (w *world) commit(t *testing.T, s sink.Sink) {
+func (w *world) commit(t *testing.T, s api.Sink) {
 	t.Helper()
-	p := s.(sink.Durable).Pending()
+	p := s.(api.Durable).Pending()
 	if p == nil {
 		t.Fatal("nothing is pending")
 	}
@@ -96,33 +101,46 @@ func (w *world) commit(t *testing.T, s sink.Sink) {
 	p.Committed()
 }
 
-func deliver(t *testing.T, s sink.Sink, bodies ...string) {
+func deliver(t *testing.T, s api.Sink, bodies ...string) {
 	t.Helper()
 	if err := s.Deliver(t.Context(), batchOf(bodies...)); err != nil {
 		t.Fatalf("deliver %q: %v", bodies, err)
 	}
 }
 
-func batchOf(bodies ...string) *sink.Batch {
+func batchOf(bodies ...string) *api.Batch {
 	slab := record.NewSlab(0)
 	for _, b := range bodies {
 		slab.Append([]byte(b))
 	}
-	return &sink.Batch{Views: []record.View{slab.View()}}
+	return &api.Batch{Views: []record.View{slab.View()}}
 }
 
-func makeSink(t testing.TB, kind string, texts map[string]string, env sink.Env) sink.Sink {
+var fileKinds = sink.Kinds{Factories: map[string]api.Factory{
+	"file_roll": file.FileRoll(local.Open),
+	"hdfs": file.Schemes{
+		"file": local.Open, "hdfs": hdfs.Open, "s3": s3.Open, "s3a": s3.Open, "s3n": s3.Open, "swebhdfs": webhdfs.Open, "webhdfs": webhdfs.Open,
+	}.HDFS,
+}}
+
+func maker(kind string, texts map[string]string) func(api.Env) (api.Sink, error) {
+	return func(env api.Env) (api.Sink, error) {
+		return fileKinds.New(topologies.SettingsOf(kinds.Sink, kind, texts), env)
+	}
+}
+
+func makeSink(t testing.TB, kind string, texts map[string]string, env api.Env) api.Sink {
 	t.Helper()
-	s, err := kindtest.Maker(kind, texts)(env)
+	s, err := maker(kind, texts)(env)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return s
 }
 
-func lineSink(t *testing.T, env sink.Env, dir, suffix string) sink.Sink {
+func lineSink(t *testing.T, env api.Env, dir, suffix string) api.Sink {
 	t.Helper()
-	s, err := file.NewLines(local.Open, env.API(), dir, suffix, 1000)
+	s, err := file.NewLines(local.Open, env, dir, suffix, 1000)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -240,7 +258,7 @@ func TestAFinalNameThatIsTakenIsNotOverwritten(t *testing.T) {
 
 func TestAFileInUseKeepsItsNameUntilItsRecordsAreCommitted(t *testing.T) {
 	w, dir := &world{}, t.TempDir()
-	s, err := file.NewLines(local.Open, w.env(true).API(), dir, ".tmp", 2)
+	s, err := file.NewLines(local.Open, w.env(true), dir, ".tmp", 2)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -256,8 +274,8 @@ func TestAFileInUseKeepsItsNameUntilItsRecordsAreCommitted(t *testing.T) {
 }
 
 func TestAStateThatCannotBeReadIsRefused(t *testing.T) {
-	w := &world{state: sink.State{"file/0": []byte("{")}}
-	if _, err := file.NewLines(local.Open, w.env(true).API(), t.TempDir(), "", 1); err == nil || !strings.Contains(err.Error(), "state file/0 of sink k1") {
+	w := &world{state: api.State{"file/0": []byte("{")}}
+	if _, err := file.NewLines(local.Open, w.env(true), t.TempDir(), "", 1); err == nil || !strings.Contains(err.Error(), "state file/0 of sink k1") {
 		t.Fatalf("%v", err)
 	}
 }
@@ -267,17 +285,17 @@ func TestAStateThatCannotBeReadIsRefused(t *testing.T) {
 func TestHoweverManyFilesWereInUseTheNextRunClosesThem(t *testing.T) {
 	tier.Medium(t)
 	w, dir := &world{}, t.TempDir()
-	s, err := file.NewLines(local.Open, w.env(false).API(), dir, ".tmp", 1)
+	s, err := file.NewLines(local.Open, w.env(false), dir, ".tmp", 1)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {
 		deliver(t, s, slices.Repeat([]string{"x"}, 1000)...)
 	}
-	s.(sink.Abandoner).Abandon()
+	s.(api.Abandoner).Abandon()
 
 	env := w.env(false)
-	env.Keep = func(_ context.Context, s sink.State) error {
+	env.Keep = func(_ context.Context, s api.State) error {
 		if len(s) > 1000 {
 			return fmt.Errorf("%d keys at once", len(s))
 		}
@@ -298,7 +316,7 @@ func TestHoweverManyFilesWereInUseTheNextRunClosesThem(t *testing.T) {
 
 func BenchmarkLinesDeliver(b *testing.B) {
 	w := &world{}
-	s, err := file.NewLines(local.Open, w.env(true).API(), b.TempDir(), "", 1<<30)
+	s, err := file.NewLines(local.Open, w.env(true), b.TempDir(), "", 1<<30)
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -335,13 +353,13 @@ func listing(t *testing.T, dir string) (list []string) {
 }
 
 // giveUp tells s that what it has pending will not be committed.
-func giveUp(t *testing.T, s sink.Sink) {
+func giveUp(t *testing.T, s api.Sink) {
 	t.Helper()
-	p := s.(sink.Durable).Pending()
+	p := s.(api.Durable).Pending()
 	if _, err := p.Sync(); err != nil {
 		t.Fatal(err)
 	}
-	p.(sink.Revocable).GivenUp()
+	p.(api.Revocable).GivenUp()
 }
 
 // What a channel offers again to somebody else must not stay in the files of a

@@ -5,14 +5,14 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/local"
 )
 
-func trailerSink(t *testing.T, env sink.Env, dir, suffix string) sink.Sink {
+func trailerSink(t *testing.T, env api.Env, dir, suffix string) api.Sink {
 	t.Helper()
-	s, err := file.NewLines(local.Open, env.API(), dir, suffix, 2)
+	s, err := file.NewLines(local.Open, env, dir, suffix, 2)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,13 +42,13 @@ func TestEachFileEndsWithItsTrailer(t *testing.T) {
 func TestATrailerSurvivesACrash(t *testing.T) {
 	w, dir := &world{}, t.TempDir()
 	env, kept := w.env(true), make(chan struct{}, 10)
-	env.Keep = func(_ context.Context, s sink.State) error { w.merge(s); kept <- struct{}{}; return nil }
+	env.Keep = func(_ context.Context, s api.State) error { w.merge(s); kept <- struct{}{}; return nil }
 	s := trailerSink(t, env, dir, "")
 	deliver(t, s, "a", "b", "c")
 	<-kept // the two new files
 	w.commit(t, s)
 	<-kept
-	s.(sink.Abandoner).Abandon()
+	s.(api.Abandoner).Abandon()
 	if err := trailerSink(t, w.env(true), dir, "").Close(); err != nil {
 		t.Fatal(err)
 	}

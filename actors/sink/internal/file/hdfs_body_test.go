@@ -32,7 +32,7 @@ func landEachIn(t *testing.T, folders string, d *schema.Decoder, settings map[st
 	w, dir := &world{}, t.TempDir()
 	settings["hdfs.timeZone"] = cmp.Or(settings["hdfs.timeZone"], "UTC")
 	for _, body := range bodies {
-		env := w.env(true).API()
+		env := w.env(true)
 		env.Schemas = d
 		s, err := file.HDFS(local.Open)(parquetSettings(dir+folders, settings), env)
 		if err != nil {
@@ -162,7 +162,7 @@ func TestADeletionWithoutItsTimeLandsOnTheDayOfTheChange(t *testing.T) {
 
 func TestAGivenSchemasFilesGainTheColumnForUnknownMembersWhenOneComes(t *testing.T) {
 	w, dir := &world{}, t.TempDir()
-	s, err := file.HDFS(local.Open)(parquetSettings(dir, map[string]string{"hdfs.rollCount": "0"}), w.env(true).API())
+	s, err := file.HDFS(local.Open)(parquetSettings(dir, map[string]string{"hdfs.rollCount": "0"}), w.env(true))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,7 +23,7 @@ func TestCompatGivesFlumesZoneAndKeysOnlyToNewSinks(t *testing.T) {
 		{compat: true, earlier: true, zone: "+0800", key: 1_700_000_000_000},
 	} {
 		w, dir := &world{}, t.TempDir()
-		env := w.env(true).API()
+		env := w.env(true)
 		env.Compat, env.FlatPaths = c.compat, c.earlier
 		texts := map[string]string{"hdfs.path": "file://" + dir + "/%z", "hdfs.timeZone": "UTC+8"}
 		s, err := file.HDFS(local.Open)(topologies.SettingsOf(kinds.Sink, "hdfs", texts), env)

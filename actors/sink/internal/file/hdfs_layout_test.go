@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/local"
 	"github.com/sluicehq/sluice/internal/testing/tier"
@@ -44,7 +44,7 @@ func TestHeadersMakeFoldersBelowThePath(t *testing.T) {
 		if c.allow != "" {
 			texts["pathHeaderAllowSlash"] = c.allow
 		}
-		env := w.env(true).API()
+		env := w.env(true)
 		env.FlatPaths, env.Compat = c.flat, c.compat
 		s, err := file.HDFS(local.Open)(topologies.SettingsOf(kinds.Sink, "hdfs", texts), env)
 		if err != nil {
@@ -53,7 +53,7 @@ func TestHeadersMakeFoldersBelowThePath(t *testing.T) {
 		slab := record.NewSlab(0)
 		slab.Append([]byte("event"))
 		slab.SetCommon("h", []byte(c.value))
-		deliverAndCommit(t, w, s, &sink.Batch{Views: []record.View{slab.View()}})
+		deliverAndCommit(t, w, s, &api.Batch{Views: []record.View{slab.View()}})
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}

@@ -34,7 +34,7 @@ func TestSchemasAreReadOnlyFromTheSinksOwnCluster(t *testing.T) {
 		b, err := storesOnDisk(t.TempDir())(at)
 		return schemasBackend{b}, err
 	}
-	env, dead := (&world{}).env(true).API(), false
+	env, dead := (&world{}).env(true), false
 	env.DeadLetter = func(*record.Slab, int, string, string) { dead = true }
 	s, err := sinkAt(open, env, "hdfs://nn/logs", "serializer", avroBodiesSerializer)
 	if err != nil {

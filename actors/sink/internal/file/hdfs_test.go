@@ -23,9 +23,8 @@ import (
 	"github.com/pierrec/lz4/v4"
 	"github.com/twmb/avro/ocf"
 
-	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
-	"github.com/sluicehq/sluice/actors/sink/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/sink/sinktest"
 	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -328,7 +327,7 @@ func hdfsTexts(path, fileType, codec, write, serializer string) map[string]strin
 func (f *hdfsFormat) target(t *testing.T) sinktest.Target {
 	dir := filepath.Join(t.TempDir(), "events")
 	return sinktest.Target{
-		New:     kindtest.Maker("hdfs", hdfsTexts("file://"+dir+"/%Y/%{host}", f.fileType, f.codec, f.write, f.serializer)),
+		New:     maker("hdfs", hdfsTexts("file://"+dir+"/%Y/%{host}", f.fileType, f.codec, f.write, f.serializer)),
 		Headers: map[string]string{"timestamp": "1700000000000", "host": "web/1"},
 		Read: func(t *testing.T) (all []string) {
 			if _, err := os.Stat(dir); err != nil {
@@ -378,7 +377,7 @@ func TestHDFSFilesCanBeReadInEveryFormat(t *testing.T) {
 				slab.Append([]byte(body))
 			}
 			for _, v := range []record.View{{Slab: slab, Count: 7}, {Slab: slab, First: 7, Count: 53}} {
-				deliverAndCommit(t, w, s, &sink.Batch{Views: []record.View{v}})
+				deliverAndCommit(t, w, s, &api.Batch{Views: []record.View{v}})
 			}
 			if err := s.Close(); err != nil {
 				t.Fatal(err)
@@ -400,7 +399,7 @@ func (f *hdfsFormat) limit() int64 {
 }
 
 // stamped is one batch of records, each with a timestamp header unless it is "".
-func stamped(headers ...string) *sink.Batch {
+func stamped(headers ...string) *api.Batch {
 	s := record.NewSlab(0)
 	s.SetTime(1_500_000_000_000)
 	for i, ms := range headers {
@@ -409,17 +408,17 @@ func stamped(headers ...string) *sink.Batch {
 			s.SetHeader(i, "timestamp", []byte(ms))
 		}
 	}
-	return &sink.Batch{Views: []record.View{s.View()}}
+	return &api.Batch{Views: []record.View{s.View()}}
 }
 
-func hdfsSink(t *testing.T, env sink.Env, texts map[string]string) sink.Sink {
+func hdfsSink(t *testing.T, env api.Env, texts map[string]string) api.Sink {
 	t.Helper()
 	s := makeSink(t, "hdfs", texts, env)
 	t.Cleanup(func() { _ = s.Close() })
 	return s
 }
 
-func deliverAndCommit(t *testing.T, w *world, s sink.Sink, b *sink.Batch) {
+func deliverAndCommit(t *testing.T, w *world, s api.Sink, b *api.Batch) {
 	t.Helper()
 	if err := s.Deliver(t.Context(), b); err != nil {
 		t.Fatal(err)
@@ -472,7 +471,7 @@ func TestHDFSSequenceFilesHaveSyncMarkersEveryNowAndThen(t *testing.T) {
 	for range 4000 {
 		slab.Append(bytes.Repeat([]byte{'x'}, 100))
 	}
-	deliverAndCommit(t, w, s, &sink.Batch{Views: []record.View{slab.View()}})
+	deliverAndCommit(t, w, s, &api.Batch{Views: []record.View{slab.View()}})
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -566,10 +565,10 @@ func TestHDFSHasNoMorePendingThanOneCommitTakes(t *testing.T) {
 	texts := hdfsTexts(dir+"/a/folder/with/a/name/of/some/length", "DataStream", "", "", "")
 	texts["hdfs.rollCount"] = "1"
 	s := hdfsSink(t, w.env(true), texts)
-	for n := 499; !s.(sink.Bounded).Full(); n = s.(sink.Sized).Most(100_000) {
+	for n := 499; !s.(api.Bounded).Full(); n = s.(api.Sized).Most(100_000) {
 		deliver(t, s, slices.Repeat([]string{"x"}, n)...)
 	}
-	state, err := s.(sink.Durable).Pending().Sync()
+	state, err := s.(api.Durable).Pending().Sync()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -594,7 +593,7 @@ func TestHDFSTakesTheTimeOfReadingWhereARecordHasNone(t *testing.T) {
 		t.Fatalf("%d counted, log %s", n, w.log.String())
 	}
 
-	env.Compat, env.State = true, sink.State{}
+	env.Compat, env.State = true, api.State{}
 	s = hdfsSink(t, env, hdfsTexts(dir+"/%Y", "DataStream", "", "", ""))
 	for range 2 {
 		if err := s.Deliver(t.Context(), stamped("1700000000000", "")); err == nil || !strings.Contains(err.Error(), `no header "timestamp"`) {
@@ -624,7 +623,7 @@ func TestHDFSHeadersCannotLeadOutOfThePath(t *testing.T) {
 				slab.Append([]byte("x"))
 				slab.SetCommon("h", []byte(h))
 				slab.SetCommon("p", []byte(p))
-				deliverAndCommit(t, w, s, &sink.Batch{Views: []record.View{slab.View()}})
+				deliverAndCommit(t, w, s, &api.Batch{Views: []record.View{slab.View()}})
 			}
 		}
 		if entries, _ := os.ReadDir(parent); len(entries) != 1 {
@@ -636,7 +635,7 @@ func TestHDFSHeadersCannotLeadOutOfThePath(t *testing.T) {
 		slab := record.NewSlab(0)
 		slab.Append([]byte("x"))
 		slab.SetCommon("h", []byte("link"))
-		err := s.Deliver(t.Context(), &sink.Batch{Views: []record.View{slab.View()}})
+		err := s.Deliver(t.Context(), &api.Batch{Views: []record.View{slab.View()}})
 		if err != nil || !strings.Contains(reasons, "link is a symbolic link that points outside "+dir+" and is not followed") {
 			t.Fatalf("slash %s: behind a symbolic link that leads out of the path: %v, dead letters: %s", slash, err, reasons)
 		}
@@ -652,7 +651,7 @@ func TestHDFSCutsNamesThatAreTooLongForAFile(t *testing.T) {
 	slab := record.NewSlab(0)
 	slab.Append([]byte("event"))
 	slab.SetCommon("h", []byte(long))
-	deliverAndCommit(t, w, s, &sink.Batch{Views: []record.View{slab.View()}})
+	deliverAndCommit(t, w, s, &api.Batch{Views: []record.View{slab.View()}})
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -669,7 +668,7 @@ func TestHDFSStaysBelowItsPathWhenHeadersAreEmpty(t *testing.T) {
 	s := hdfsSink(t, w.env(true), texts)
 	slab := record.NewSlab(0)
 	slab.Append([]byte("no headers"))
-	deliverAndCommit(t, w, s, &sink.Batch{Views: []record.View{slab.View()}})
+	deliverAndCommit(t, w, s, &api.Batch{Views: []record.View{slab.View()}})
 	if got := onDisk(t, dir); len(got) != 1 || !strings.HasPrefix(got[0], "x/f.") {
 		t.Fatalf("files %v", got)
 	}
@@ -693,12 +692,12 @@ func TestHDFSRefusesWhatItCannotDo(t *testing.T) {
 		texts := hdfsTexts(dir, "DataStream", "", "", "")
 		texts["hdfs.round"] = "true"
 		texts[c.name] = c.text
-		_, err := kindtest.Maker("hdfs", texts)((&world{}).env(true))
+		_, err := maker("hdfs", texts)((&world{}).env(true))
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s = %s: %v, want …%s…", c.name, c.text, err, c.want)
 		}
 	}
-	if _, err := kindtest.Maker("hdfs", hdfsTexts(dir, "CompressedStream", "", "", ""))((&world{}).env(true)); err == nil || !strings.Contains(err.Error(), "needs hdfs.codeC") {
+	if _, err := maker("hdfs", hdfsTexts(dir, "CompressedStream", "", "", ""))((&world{}).env(true)); err == nil || !strings.Contains(err.Error(), "needs hdfs.codeC") {
 		t.Errorf("CompressedStream without codec: %v", err)
 	}
 }
@@ -711,7 +710,7 @@ func TestHDFSReadsHowToRoundOnlyWhereItRounds(t *testing.T) {
 	} {
 		all := hdfsTexts(t.TempDir(), "DataStream", "", "", "")
 		maps.Copy(all, texts)
-		if _, err := kindtest.Maker("hdfs", all)((&world{}).env(true)); err != nil {
+		if _, err := maker("hdfs", all)((&world{}).env(true)); err != nil {
 			t.Errorf("%v: %v", texts, err)
 		}
 	}
@@ -727,7 +726,7 @@ func TestHDFSMindsHadoopsDefaultFileSystem(t *testing.T) {
 		}
 	}
 	set("viewfs://cluster")
-	_, err := kindtest.Maker("hdfs", hdfsTexts(dir, "DataStream", "", "", ""))((&world{}).env(true))
+	_, err := maker("hdfs", hdfsTexts(dir, "DataStream", "", "", ""))((&world{}).env(true))
 	if err == nil || !strings.Contains(err.Error(), "viewfs://cluster") {
 		t.Fatalf("an absolute path with fs.defaultFS viewfs: %v", err)
 	}
@@ -824,7 +823,7 @@ func TestRecordsWaitForTheSchemaThatTheSinkIsToldToUse(t *testing.T) {
 					slab.SetHeader(i, "flume.avro.schema.url", []byte("/no/such/schema"))
 				}
 			}
-			batch := &sink.Batch{Views: []record.View{slab.View()}}
+			batch := &api.Batch{Views: []record.View{slab.View()}}
 			for range 3 {
 				if err := s.Deliver(t.Context(), batch); err == nil || !strings.Contains(err.Error(), schema) {
 					t.Fatalf("deliver without the schema: got %v, want an error that names it", err)
@@ -856,7 +855,7 @@ func TestHDFSBeginsANewFileForANewSchema(t *testing.T) {
 		slab.Append([]byte("\x02x"))
 		slab.SetHeader(i, "flume.avro.schema.literal", []byte(schema))
 	}
-	deliverAndCommit(t, w, s, &sink.Batch{Views: []record.View{slab.View()}})
+	deliverAndCommit(t, w, s, &api.Batch{Views: []record.View{slab.View()}})
 	paths, contents := hdfsFiles(t, dir)
 	if len(paths) != 2 || !bytes.Contains(contents[paths[0]], []byte(`"string"`)) || !bytes.Contains(contents[paths[1]], []byte(`"bytes"`)) {
 		t.Fatalf("files %v", paths)
@@ -869,7 +868,7 @@ func TestHDFSSaysAtItsStartThatItCannotMakeItsRoot(t *testing.T) {
 		t.Fatal(err)
 	}
 	w := &world{}
-	if _, err := kindtest.Maker("hdfs", hdfsTexts(file+"/events", "DataStream", "", "", ""))(w.env(true)); err == nil || !strings.Contains(err.Error(), file) {
+	if _, err := maker("hdfs", hdfsTexts(file+"/events", "DataStream", "", "", ""))(w.env(true)); err == nil || !strings.Contains(err.Error(), file) {
 		t.Errorf("got %v, want an error that names %s", err, file)
 	}
 }
@@ -892,7 +891,7 @@ func BenchmarkHDFSDeliver(b *testing.B) {
 			}
 			slab.SetCommon("timestamp", []byte("1700000000000"))
 			slab.SetCommon("host", []byte("web-17"))
-			batch := &sink.Batch{Views: []record.View{slab.View()}}
+			batch := &api.Batch{Views: []record.View{slab.View()}}
 			b.SetBytes(1000 * 207)
 			b.ReportAllocs()
 			for b.Loop() {
@@ -968,7 +967,7 @@ func TestAnAbandonedSinkLeavesItsFilesToTheNext(t *testing.T) {
 			texts["hdfs.path"], texts["sink.directory"] = dir, dir
 			s := makeSink(t, kind, texts, w.env(true))
 			deliverAndCommit(t, w, s, stamped(""))
-			s.(sink.Abandoner).Abandon()
+			s.(api.Abandoner).Abandon()
 			files, state := onDisk(t, dir), fmt.Sprint(w.state)
 			time.Sleep(time.Minute)
 			synctest.Wait()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/published"
+	"github.com/sluicehq/sluice/actors/sink/internal/private"
 	"github.com/sluicehq/sluice/actors/sink/internal/refusal"
 	"github.com/sluicehq/sluice/actors/sink/internal/rewrite"
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
@@ -331,14 +332,14 @@ func (w *widener) save(ctx context.Context) error {
 	return nil
 }
 
-// Merge implements widen.Merger.
-func (h *hdfs) Merge(ctx context.Context, column string, progress func(done, total int64)) (widen.Merged, error) {
+// Merge implements private.Merger.
+func (h *hdfs) Merge(ctx context.Context, column string, progress func(done, total int64)) (private.Merged, error) {
 	w := h.widener
 	if w == nil {
-		return widen.Merged{}, widen.ErrNoTable
+		return private.Merged{}, private.ErrNoTable
 	}
 	if err := w.awaitDone(ctx); err != nil {
-		return widen.Merged{}, err
+		return private.Merged{}, err
 	}
 	tally := w.status.count(progress)
 	err := w.beginMerge(ctx, column, tally)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/actors/sink/internal/private"
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
 	"github.com/sluicehq/sluice/actors/sink/internal/widen"
 	"github.com/sluicehq/sluice/internal/pipeline/tablestatus"
@@ -46,7 +47,7 @@ type lakeStatus struct {
 
 // mergeCount is what a Merge reports.
 type mergeCount struct {
-	widen.Merged
+	private.Merged
 	done, total int64 // bytes
 	report      func(done, total int64)
 }
@@ -203,7 +204,7 @@ func (s *lakeStatus) count(report func(done, total int64)) (expect func(bytes in
 	}
 }
 
-func (s *lakeStatus) endCount() widen.Merged {
+func (s *lakeStatus) endCount() private.Merged {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	merged := s.merge.Merged

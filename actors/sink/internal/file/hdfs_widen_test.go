@@ -21,9 +21,9 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/file/backendtest"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/local"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/published"
+	"github.com/sluicehq/sluice/actors/sink/internal/private"
 	"github.com/sluicehq/sluice/actors/sink/internal/refusal"
 	"github.com/sluicehq/sluice/actors/sink/internal/rewrite"
-	"github.com/sluicehq/sluice/actors/sink/internal/widen"
 	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -109,7 +109,7 @@ func (l *testLake) must(err error) {
 
 func (l *testLake) start() {
 	l.t.Helper()
-	l.env = l.world.env(true).API()
+	l.env = l.world.env(true)
 	l.env.DeadLetter = func(_ *record.Slab, _ int, _, reason string) { l.letters = append(l.letters, reason) }
 	var err error
 	l.sink, err = file.HDFS(func(at file.Location) (file.Backend, error) {
@@ -480,8 +480,8 @@ func TestASecondColumnShowsInHealthUntilItIsMerged(t *testing.T) {
 		l.expectHealth("run sluice table merge  k1 n_2")
 		deliver(t, l.sink, `{"n":2}`) // its file stays open
 		l.commit(t, l.sink)
-		merged, err := l.sink.(widen.Merger).Merge(t.Context(), "n_2", func(int64, int64) {})
-		if want := (widen.Merged{Files: 3, Values: 1}); err != nil || merged != want {
+		merged, err := l.sink.(private.Merger).Merge(t.Context(), "n_2", func(int64, int64) {})
+		if want := (private.Merged{Files: 3, Values: 1}); err != nil || merged != want {
 			t.Errorf("merged %+v, %v; want %+v", merged, err, want)
 		}
 		l.expect("*", "double: 0.5 1 2")

@@ -90,7 +90,7 @@ func TestAPathMeansWhatItMeansToHadoop(t *testing.T) {
 				return nil, fmt.Errorf("at %s%s with %d secret bytes", at.Store(), at.Dir, len(secret))
 			}
 			return nil, errors.New("at " + at.Store() + at.Dir)
-		}, (&world{}).env(true).API(), c.path, c.more...)
+		}, (&world{}).env(true), c.path, c.more...)
 		got := fmt.Sprint(err)
 		if !strings.Contains(got, c.want) || strings.HasPrefix(c.want, "at ") && !strings.HasSuffix(got, c.want) || strings.Contains(got, "SECRET") {
 			t.Errorf("%s with fs.defaultFS %q: %s, want %s", c.path, c.defaultFS, got, c.want)
@@ -137,7 +137,7 @@ func (m mounted) Recover(rec file.Record) (file.Recovered, error) {
 // crashAt leaves a file at path with one committed line and one that is not.
 func crashAt(t *testing.T, w *world, open file.Open, path string) {
 	t.Helper()
-	s, err := sinkAt(open, w.env(true).API(), path)
+	s, err := sinkAt(open, w.env(true), path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -175,7 +175,7 @@ func TestLocalFilesAreRecoveredWhenThePathHasComeToMeanHDFS(t *testing.T) {
 	withDefaultFS(t, "")
 	crashAt(t, w, open, dir)
 	withDefaultFS(t, "hdfs://prod")
-	restartAt(t, w.env(true).API(), open, dir)
+	restartAt(t, w.env(true), open, dir)
 	expectPublished(t, w, dir)
 }
 
@@ -190,7 +190,7 @@ func TestFilesAreRecoveredInTheStoreOfAnEarlierPath(t *testing.T) {
 
 	var log bytes.Buffer
 	w.state["file/0"] = bytes.Replace(state, []byte("//old"), []byte("//gone"), 1)
-	env := w.env(true).API()
+	env := w.env(true)
 	env.Log = slog.New(slog.NewTextHandler(&log, nil))
 	restartAt(t, env, storesOnDisk(root), "s3a://key:SECRET@new/logs")
 	if got := log.String(); len(w.state) != 1 || !strings.Contains(got, "connection refused") || strings.Contains(got, "SECRET") {
@@ -198,7 +198,7 @@ func TestFilesAreRecoveredInTheStoreOfAnEarlierPath(t *testing.T) {
 	}
 
 	w.state["file/0"] = state
-	restartAt(t, w.env(true).API(), storesOnDisk(root), "hdfs://new/logs")
+	restartAt(t, w.env(true), storesOnDisk(root), "hdfs://new/logs")
 	expectPublished(t, w, root+"/old/logs")
 }
 
@@ -218,7 +218,7 @@ func TestHeadersStayBelowThePathAndAreLegalInHDFS(t *testing.T) {
 	s, err := sinkAt(func(at file.Location) (file.Backend, error) {
 		b, err := storesOnDisk(t.TempDir())(at)
 		return namesBackend{b, &staged}, err
-	}, (&world{}).env(true).API(), "hdfs://nn/logs/%{h}", "pathHeaderAllowSlash", "true")
+	}, (&world{}).env(true), "hdfs://nn/logs/%{h}", "pathHeaderAllowSlash", "true")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -254,7 +254,7 @@ func TestABusyFileIsPublishedSoonWhateverTheRetrySettings(t *testing.T) {
 			s, err := sinkAt(func(at file.Location) (file.Backend, error) {
 				b, err := local.Open(at)
 				return busyBackend{b, &tries}, err
-			}, w.env(true).API(), "file://"+dir, "hdfs.closeTries", "1")
+			}, w.env(true), "file://"+dir, "hdfs.closeTries", "1")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -284,7 +284,7 @@ func TestAFileThatIsCreatedAfterItsRecoveryIsRemoved(t *testing.T) {
 			s, err := sinkAt(func(at file.Location) (file.Backend, error) {
 				b, err := local.Open(at)
 				return lateBackend{b}, err
-			}, w.env(true).API(), "file://"+dir)
+			}, w.env(true), "file://"+dir)
 			if err != nil {
 				t.Fatal(err)
 			}

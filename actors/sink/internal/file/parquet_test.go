@@ -73,7 +73,7 @@ func parquetLines(t *testing.T, dir string) (lines []string) {
 
 func TestAnEventThatDoesNotFitTheParquetSchemaIsADeadLetterAlsoInCompatMode(t *testing.T) {
 	w, dir := &world{}, t.TempDir()
-	env := w.env(true).API()
+	env := w.env(true)
 	var reasons []string
 	env.Compat, env.DeadLetter = true, func(_ *record.Slab, _ int, code, reason string) { reasons = append(reasons, code+": "+reason) }
 	s, err := file.HDFS(local.Open)(parquetSettings(dir, nil), env)
@@ -106,7 +106,7 @@ func gatedParquetSink(t *testing.T, w *world, dir string, gate func(context.Cont
 	s, err := file.HDFS(func(at file.Location) (file.Backend, error) {
 		b, err := local.Open(at)
 		return gatedReads{b, b.(file.Rereader), gate}, err
-	})(parquetSettings(dir, map[string]string{"serializer.compression": "snappy"}), w.env(true).API()) // pooled zstd encoders cannot enter a synctest bubble
+	})(parquetSettings(dir, map[string]string{"serializer.compression": "snappy"}), w.env(true)) // pooled zstd encoders cannot enter a synctest bubble
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -173,7 +173,7 @@ func TestOnlyEmptyRowFilesOfOtherRunsAreRemoved(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s, err := file.HDFS(local.Open)(parquetSettings(dir, nil), (&world{}).env(true).API())
+	s, err := file.HDFS(local.Open)(parquetSettings(dir, nil), (&world{}).env(true))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -188,7 +188,7 @@ func TestABzip2FileIsOneStreamOfWhatWasCommittedBeforeACrash(t *testing.T) {
 	open := func() api.Sink {
 		s, err := file.HDFS(local.Open)(topologies.SettingsOf(kinds.Sink, "hdfs", map[string]string{
 			"hdfs.path": "file://" + dir, "hdfs.fileType": "CompressedStream", "hdfs.codeC": "bzip2",
-		}), w.env(true).API())
+		}), w.env(true))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -224,7 +224,7 @@ func TestParquetSettingsAreChecked(t *testing.T) {
 		{"hdfs.fileType", "SequenceFile", "use DataStream"},
 		{"hdfs.codeC", "snappy", "set serializer.compression"},
 	} {
-		env := (&world{}).env(true).API()
+		env := (&world{}).env(true)
 		env.ValidateOnly = true
 		if _, err := file.HDFS(local.Open)(parquetSettings("/data", map[string]string{c[0]: c[1]}), env); err == nil || !strings.Contains(err.Error(), c[2]) {
 			t.Errorf("%s = %s: error %v, want %s", c[0], c[1], err, c[2])

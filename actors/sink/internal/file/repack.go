@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/format"
+	"github.com/sluicehq/sluice/actors/sink/internal/private"
 	"github.com/sluicehq/sluice/internal/client/stall"
 	"github.com/sluicehq/sluice/internal/task"
 )
@@ -278,3 +279,8 @@ func (s *files) recoverRepack(original Record, found Recovered) (Record, Recover
 	original.Output = nil
 	return original, found, s.stores.of(out).Discard(out)
 }
+
+var (
+	_ private.DeadlineWatcher = (*hdfs)(nil)
+	_ private.DeadlineWatcher = (*fileRoll)(nil)
+)

@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/backendtest"
 	"github.com/sluicehq/sluice/internal/testing/tier"
 )
@@ -39,7 +39,7 @@ func oneFileTexts(dir string, f hdfsFormat) map[string]string {
 
 var gzipStream = hdfsFormat{fileType: "CompressedStream", codec: "gzip"}
 
-func (w *world) writeInBatches(t *testing.T, s sink.Sink, lines []string, batchSize int) {
+func (w *world) writeInBatches(t *testing.T, s api.Sink, lines []string, batchSize int) {
 	t.Helper()
 	for batch := range slices.Chunk(lines, batchSize) {
 		deliver(t, s, batch...)
@@ -60,7 +60,7 @@ func onlyFile(t *testing.T, dir string) (name string, content []byte) {
 	return all[0], content
 }
 
-func closeToOneFile(t *testing.T, s sink.Sink, dir string) (name string, content []byte) {
+func closeToOneFile(t *testing.T, s api.Sink, dir string) (name string, content []byte) {
 	t.Helper()
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
@@ -93,7 +93,7 @@ func TestATrickleIsPublishedUnderItsNameAndAsSmallAsOneBatch(t *testing.T) {
 func TestARepackKeepsTheModeAndIsNoConversionToAnEarlierRelease(t *testing.T) {
 	w, dir := &world{}, t.TempDir()
 	env := w.env(true)
-	env.Keep = func(_ context.Context, state sink.State) error {
+	env.Keep = func(_ context.Context, state api.State) error {
 		if bytes.Contains(state["file/0"], []byte(`"output"`)) {
 			t.Errorf("an earlier release would remove this file: %s", state["file/0"])
 		}
@@ -120,7 +120,7 @@ func TestAFileIsWrittenOnceUnderLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, dir := &world{}, t.TempDir()
 		s := makeSink(t, "hdfs", oneFileTexts(dir, hdfsFormat{fileType: "CompressedStream", codec: "snappy"}), w.env(true))
-		w.writeInBatches(t, s, accessLog(30_000), s.(sink.Sized).Most(100))
+		w.writeInBatches(t, s, accessLog(30_000), s.(api.Sized).Most(100))
 		_, written := onlyFile(t, dir)
 		if _, published := closeToOneFile(t, s, dir); !bytes.Equal(published, written) {
 			t.Errorf("%d bytes were written again as %d", len(written), len(published))
@@ -132,7 +132,7 @@ func TestAStopWithoutTimeForARepackPublishesTheOriginal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, dir := &world{}, t.TempDir()
 		env := w.env(true)
-		env.Keep = func(_ context.Context, state sink.State) error {
+		env.Keep = func(_ context.Context, state api.State) error {
 			time.Sleep(time.Second)
 			w.merge(state)
 			return nil
@@ -154,7 +154,7 @@ func TestARepackAfterAKillKeepsAllThatCannotBeReplayed(t *testing.T) {
 		s := makeSink(t, "hdfs", oneFileTexts(dir, gzipStream), w.env(false))
 		w.writeInBatches(t, s, lines[:9], 1)
 		deliver(t, s, lines[9])
-		s.(sink.Abandoner).Abandon()
+		s.(api.Abandoner).Abandon()
 		inUse, written := onlyFile(t, dir)
 		if torn {
 			written = written[:len(written)-3]
@@ -174,7 +174,7 @@ func TestRemovingEitherFileDuringARepackNeitherLosesNorRepeatsEvents(t *testing.
 	for pattern, wantFiles := range map[string]int{"[0-9]*": 0, ".sluice-repack-*": 1} {
 		w, dir, lines := &world{}, t.TempDir(), accessLog(10)
 		env := w.env(true)
-		env.Keep = func(_ context.Context, state sink.State) error {
+		env.Keep = func(_ context.Context, state api.State) error {
 			w.merge(state)
 			if found, _ := filepath.Glob(filepath.Join(dir, pattern)); len(found) > 0 && strings.Contains(string(state["file/0"]), `"repacked"`) {
 				return os.Remove(found[0])
@@ -204,7 +204,7 @@ func TestKillsJustAfterACopyIsCreatedLeaveNoCopyAndReuseNoName(t *testing.T) {
 	var names []string
 	for run := range 3 {
 		env := w.env(true)
-		env.Keep = func(_ context.Context, state sink.State) error {
+		env.Keep = func(_ context.Context, state api.State) error {
 			if len(copies()) > 0 {
 				return errors.New("the run has ended")
 			}
@@ -234,7 +234,7 @@ func TestAKillLeavesNoEmptyFileUnderItsFinalName(t *testing.T) {
 	texts["hdfs.emptyInUseSuffix"] = "true"
 	s := makeSink(t, "hdfs", texts, w.env(true))
 	deliver(t, s, "never committed")
-	s.(sink.Abandoner).Abandon()
+	s.(api.Abandoner).Abandon()
 	onlyFile(t, dir)
 
 	s = makeSink(t, "hdfs", texts, w.env(true))

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -36,7 +36,7 @@ func TestARefusedFolderMakesDeadLettersUnlessAllEventsNeedIt(t *testing.T) {
 				slab.Append([]byte(value))
 				slab.SetHeader(i, c.header, []byte(value))
 			}
-			batch := &sink.Batch{Views: []record.View{slab.View()}}
+			batch := &api.Batch{Views: []record.View{slab.View()}}
 			if c.outage {
 				if err := s.Deliver(t.Context(), batch); err == nil || dead != nil {
 					t.Errorf("%+v: Deliver = %v, dead letters %q; want the batch held", c, err, dead)

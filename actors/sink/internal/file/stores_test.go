@@ -14,7 +14,7 @@ func TestFileRollKeepsTheRecordsOfRemoteFiles(t *testing.T) {
 	crashAt(t, w, storesOnDisk(root), "s3a://old"+dir)
 
 	settings := topologies.SettingsOf(kinds.Sink, "file_roll", map[string]string{"sink.directory": t.TempDir()})
-	s, err := file.FileRoll(local.Open)(settings, w.env(true).API())
+	s, err := file.FileRoll(local.Open)(settings, w.env(true))
 	if err == nil {
 		err = s.Close()
 	}
@@ -22,6 +22,6 @@ func TestFileRollKeepsTheRecordsOfRemoteFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	restartAt(t, w.env(true).API(), storesOnDisk(root), "s3a://old"+dir)
+	restartAt(t, w.env(true), storesOnDisk(root), "s3a://old"+dir)
 	expectPublished(t, w, root+"/old"+dir)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/snapshot"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/spool"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/upsert"
+	"github.com/sluicehq/sluice/actors/sink/internal/private"
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
 	"github.com/sluicehq/sluice/actors/sink/internal/widen"
 	"github.com/sluicehq/sluice/internal/backoff"
@@ -228,9 +229,9 @@ func (c *committer) confirmOwner(ctx context.Context) error {
 }
 
 // widen rewrites a table once all have their pending commits. No backlog must be on its way, and none is staged meanwhile.
-func (c *committer) widen(ctx context.Context, name string, job *table.Widening, onProgress func(done, total int64)) (widen.Merged, error) {
+func (c *committer) widen(ctx context.Context, name string, job *table.Widening, onProgress func(done, total int64)) (private.Merged, error) {
 	if err := c.finish(ctx, ctx); err != nil {
-		return widen.Merged{}, err
+		return private.Merged{}, err
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

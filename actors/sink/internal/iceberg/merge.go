@@ -8,14 +8,15 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/catalog"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
+	"github.com/sluicehq/sluice/actors/sink/internal/private"
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
 	"github.com/sluicehq/sluice/actors/sink/internal/widen"
 )
 
-var _ widen.Merger = (*sink)(nil)
+var _ private.Merger = (*sink)(nil)
 
-// Merge implements widen.Merger. Each table is merged in a commit of its own.
-func (s *sink) Merge(ctx context.Context, column string, progress func(done, total int64)) (all widen.Merged, _ error) {
+// Merge implements private.Merger. Each table is merged in a commit of its own.
+func (s *sink) Merge(ctx context.Context, column string, progress func(done, total int64)) (all private.Merged, _ error) {
 	var lacking error // why a table has no such column
 	found := false
 	for _, name := range s.scheduler.tables() {

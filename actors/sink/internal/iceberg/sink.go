@@ -23,6 +23,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/catalog"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/spool"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/upsert"
+	"github.com/sluicehq/sluice/actors/sink/internal/private"
 	"github.com/sluicehq/sluice/actors/sink/internal/refusal"
 	"github.com/sluicehq/sluice/actors/sink/internal/rewrite"
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
@@ -297,6 +298,8 @@ func (s *sink) UnpublishedFiles(state api.State) map[string]bool {
 
 // Skipped is for a redrive too. No record is read twice.
 func (s *sink) Skipped() []record.Offset { return nil }
+
+var _ private.DeadlineWatcher = (*sink)(nil)
 
 // StopBy ends the last commit when the node must stop. The next run finishes or repeats it.
 func (s *sink) StopBy(deadline time.Time) {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg"
 	"github.com/sluicehq/sluice/actors/sink/sinktest"
@@ -32,8 +31,8 @@ func tableTarget(t *testing.T) sinktest.Target {
 	open, read := iceberg.NewTable(t)
 	return sinktest.Target{
 		Portable: true,
-		New: func(env sink.Env) (sink.Sink, error) {
-			s, err := open(env.API())
+		New: func(env api.Env) (api.Sink, error) {
+			s, err := open(env)
 			if err != nil {
 				return nil, err
 			}

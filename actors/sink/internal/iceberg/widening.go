@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/maintain"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/snapshot"
+	"github.com/sluicehq/sluice/actors/sink/internal/private"
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
 	"github.com/sluicehq/sluice/actors/sink/internal/widen"
 )
@@ -57,7 +58,7 @@ var errNotOwner = errors.New("confirm that this node still has the sink")
 // widen rewrites a table for job, and retries until that is done, ctx ends, or the error is a
 // maintain.Refusal or a catalog.ErrConflict. The latter says that job no longer fits the table.
 // The table must have all that the sink has staged, unless that is converted later.
-func (w *tableWriter) widen(ctx context.Context, job *table.Widening, onProgress func(done, total int64)) (widen.Merged, error) {
+func (w *tableWriter) widen(ctx context.Context, job *table.Widening, onProgress func(done, total int64)) (private.Merged, error) {
 	r := &widening{tableWriter: w, job: *job, onProgress: onProgress}
 	r.job.Changes = slices.Clone(job.Changes)
 	memory := w.set.rows.Schemas.Pool().Lease()
@@ -73,11 +74,11 @@ func (w *tableWriter) widen(ctx context.Context, job *table.Widening, onProgress
 		r.widener.Discard(ctx, r.table)
 	}
 	if err != nil {
-		return widen.Merged{}, err
+		return private.Merged{}, err
 	}
 	files, values := r.widener.Rewritten()
 	w.report.log.Info("rewrote a table for wider columns", "table", w.report.table, "columns", r.columns, "files", files, "took", time.Since(began))
-	return widen.Merged{Files: files, Values: values}, nil
+	return private.Merged{Files: files, Values: values}, nil
 }
 
 func (r *widening) run(ctx context.Context) error {

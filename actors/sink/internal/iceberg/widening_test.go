@@ -21,6 +21,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/maintain"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/snapshot"
+	"github.com/sluicehq/sluice/actors/sink/internal/private"
 	"github.com/sluicehq/sluice/actors/sink/internal/widen"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -641,7 +642,7 @@ func TestAMergeGivesAColumnTheValuesOfItsSecond(t *testing.T) {
 	r.must(err)
 	r.holds("20", "19.99")
 	_, stays := r.load("t").Schema().FindFieldByName("v_2")
-	if warning := r.statusOf("t").Warning; stays || warning != "" || merged != (widen.Merged{Files: 2, Values: 1}) {
+	if warning := r.statusOf("t").Warning; stays || warning != "" || merged != (private.Merged{Files: 2, Values: 1}) {
 		t.Errorf("v_2 stays: %t; the warning is %q, and the result %+v", stays, warning, merged)
 	}
 

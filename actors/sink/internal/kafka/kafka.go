@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
+	"github.com/sluicehq/sluice/actors/producer"
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -29,7 +30,7 @@ type kafka struct {
 }
 
 // New makes a kafka sink. topics is nil on a node without a broker.
-func New(s topologies.Settings, env api.Env, topics Topics) (api.Sink, error) {
+func New(s topologies.Settings, env api.Env, topics producer.Topics) (api.Sink, error) {
 	route, c, err := readKafka(s)
 	if err != nil || env.ValidateOnly {
 		return nil, err

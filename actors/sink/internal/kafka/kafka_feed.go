@@ -19,7 +19,7 @@ import (
 // fedTopic is a topic that a sink writes to.
 type fedTopic struct {
 	name   string
-	topic  Topic
+	topic  producer.Topic
 	looked int // the delivery in which topic was looked up
 	feeds  []*feed
 	plan   plan
@@ -89,7 +89,7 @@ func (k *kafkaHere) topic(ctx context.Context, name []byte) (*fedTopic, error) {
 		t = &fedTopic{name: string(name), begun: -1}
 	}
 	now, err := k.cluster.Topic(ctx, t.name)
-	if errors.Is(err, ErrNoTopic) {
+	if errors.Is(err, producer.ErrNoTopic) {
 		return nil, &undeliverable{"topic", err.Error()}
 	}
 	if err != nil {
@@ -102,7 +102,7 @@ func (k *kafkaHere) topic(ctx context.Context, name []byte) (*fedTopic, error) {
 	t.topic = now
 	if changed && k.exact() {
 		if err := k.follow(ctx, t); err != nil {
-			t.topic = Topic{} // look again
+			t.topic = producer.Topic{} // look again
 			return nil, err
 		}
 	}

@@ -34,7 +34,7 @@ import (
 type kafkaHere struct {
 	route   *kafkaRoute
 	env     api.Env
-	cluster Topics
+	cluster producer.Topics
 	actor   *producerActor
 	codec   record.Codec
 	loops   loopGuard
@@ -61,7 +61,7 @@ type kafkaHere struct {
 // nobody is the producer id of a batch that is not told from a repeat.
 const nobody = -1
 
-func newKafkaHere(route *kafkaRoute, compression, clientID string, env api.Env, topics Topics) (api.Sink, error) {
+func newKafkaHere(route *kafkaRoute, compression, clientID string, env api.Env, topics producer.Topics) (api.Sink, error) {
 	codec, err := record.ParseCodec(strings.ToLower(strings.TrimSpace(compression)))
 	if compression != "" && err != nil {
 		return nil, fmt.Errorf("kafka.producer.compression.type: %w", err)

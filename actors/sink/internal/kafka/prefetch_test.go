@@ -12,7 +12,7 @@ import (
 )
 
 // distantTopics has partitions that take a second to answer with their index as the position.
-type distantTopics struct{ Topics }
+type distantTopics struct{ producer.Topics }
 
 func (distantTopics) Target(id partition.ID) (producer.Target, error) {
 	return distantTarget{position: int64(id.Index)}, nil
@@ -34,7 +34,7 @@ func TestAHostAsksManyPartitionsInOneRoundTrip(t *testing.T) {
 			cluster: distantTopics{}, feeder: 1, guard: &rewindGuard{atStart: map[string]int64{"t": 48}},
 			env: api.Env{State: api.State{}, Keep: func(context.Context, api.State) error { return nil }},
 		}
-		topic, began := &fedTopic{name: "t", topic: Topic{Partitions: 48}, begun: -1}, time.Now()
+		topic, began := &fedTopic{name: "t", topic: producer.Topic{Partitions: 48}, begun: -1}, time.Now()
 		if err := k.follow(t.Context(), topic); err != nil {
 			t.Fatal(err)
 		}

@@ -34,7 +34,7 @@ type producerActor struct {
 }
 
 // newProducerActor returns nil if topics has no actors.
-func newProducerActor(topics Topics, clientID, peer string) *producerActor {
+func newProducerActor(topics producer.Topics, clientID, peer string) *producerActor {
 	spawner, ok := topics.(producerSpawner)
 	if !ok {
 		return nil

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/internal/tlsprops"
-	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/sink/sinktest"
 	"github.com/sluicehq/sluice/internal/flumerpc/avrorpc"
@@ -125,7 +125,7 @@ func TestAvroKeepsThePromisesOfASink(t *testing.T) {
 
 func TestAnAvroSinkConnectsAgainAfterAFailure(t *testing.T) {
 	a := newAgent(t)
-	env := sink.Env{Log: slog.New(slog.DiscardHandler), Counters: new(sink.Counters)}
+	env := api.Env{Log: slog.New(slog.DiscardHandler), Counters: new(api.Counters)}
 	s := makeSink(t, "avro", a.settings("reset-connection-interval", "1"), env)
 	a.full = true
 	if err := kindtest.DeliverTo(t, s, "x"); err == nil || !strings.Contains(err.Error(), "answered FAILED") {
@@ -163,7 +163,7 @@ func TestAnAvroSinkFindsTheOrderOfCompressionAndTLS(t *testing.T) {
 		a := newAgent(t)
 		a.wrap = wrap
 		s, err := kindtest.Maker("avro", a.settings("compression-type", "DEFLATE", "ssl", "true", "truststore", store, "truststore-password", "changeit", "verify-hostname", "false"))(
-			sink.Env{Log: slog.New(slog.DiscardHandler), Counters: new(sink.Counters)})
+			api.Env{Log: slog.New(slog.DiscardHandler), Counters: new(api.Counters)})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -179,14 +179,14 @@ func TestAnAvroSinkFindsTheOrderOfCompressionAndTLS(t *testing.T) {
 func TestALargeBatchGoesInSeveralCalls(t *testing.T) {
 	tier.Medium(t)
 	a := newAgent(t)
-	s := makeSink(t, "avro", a.settings(), sink.Env{Log: slog.New(slog.DiscardHandler), Counters: new(sink.Counters)})
+	s := makeSink(t, "avro", a.settings(), api.Env{Log: slog.New(slog.DiscardHandler), Counters: new(api.Counters)})
 	defer s.Close()
 	slab := record.NewSlab(80 << 20)
 	defer slab.Release()
 	for range 5 {
 		slab.Append(make([]byte, 15<<20))
 	}
-	if err := s.Deliver(t.Context(), &sink.Batch{Views: []record.View{slab.View()}, First: -1}); err != nil || len(a.bodies) != 5 {
+	if err := s.Deliver(t.Context(), &api.Batch{Views: []record.View{slab.View()}, First: -1}); err != nil || len(a.bodies) != 5 {
 		t.Errorf("%v, %d of 5 events have come", err, len(a.bodies))
 	}
 }

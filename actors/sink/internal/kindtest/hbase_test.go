@@ -11,8 +11,8 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/actors/sink/builtin"
 	"github.com/sluicehq/sluice/actors/sink/internal/hbase"
 	"github.com/sluicehq/sluice/actors/sink/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/sink/sinktest"
@@ -35,7 +35,7 @@ func properties(zookeeper string, more ...string) map[string]string {
 
 func TestTheSharedSuite(t *testing.T) {
 	tier.Medium(t)
-	type maker = func(sink.Env) (sink.Sink, error)
+	type maker = func(api.Env) (api.Sink, error)
 	for name, newSink := range map[string]func(zk string) maker{
 		"hbase": func(zk string) maker { return kindtest.Maker("hbase", properties(zk, "serializer.suffix=nano")) },
 		"hbase2": func(zk string) maker {
@@ -72,23 +72,23 @@ type bench struct {
 	t           *testing.T
 	properties  map[string]string
 	compat      bool
-	state       sink.State
-	sink        sink.Sink
+	state       api.State
+	sink        api.Sink
 	deadLetters []string // "body: reason"
 }
 
 func newBench(t *testing.T, more ...string) *bench {
 	cluster := hbasetest.Start(t)
-	b := &bench{Cluster: cluster, t: t, properties: properties(cluster.ZooKeeper, more...), state: sink.State{}}
+	b := &bench{Cluster: cluster, t: t, properties: properties(cluster.ZooKeeper, more...), state: api.State{}}
 	b.restart()
 	return b
 }
 
 func (b *bench) restart() {
 	b.t.Helper()
-	s, err := kindtest.Maker("hbase2", b.properties)(sink.Env{
-		Compat: b.compat, Counters: new(sink.Counters), State: maps.Clone(b.state),
-		Keep: func(_ context.Context, state sink.State) error { maps.Copy(b.state, state); return nil },
+	s, err := kindtest.Maker("hbase2", b.properties)(api.Env{
+		Compat: b.compat, Counters: new(api.Counters), State: maps.Clone(b.state),
+		Keep: func(_ context.Context, state api.State) error { maps.Copy(b.state, state); return nil },
 		DeadLetter: func(s *record.Slab, i int, _, reason string) {
 			b.deadLetters = append(b.deadLetters, string(s.Body(i))+": "+reason)
 		},
@@ -111,7 +111,7 @@ func (b *bench) try(first record.Offset, bodies ...string) error {
 	}
 	slab.SetTime(readMs)
 	slab.SetCommon("host", []byte("hé"))
-	return b.sink.Deliver(b.t.Context(), &sink.Batch{Views: []record.View{slab.View()}, First: first})
+	return b.sink.Deliver(b.t.Context(), &api.Batch{Views: []record.View{slab.View()}, First: first})
 }
 
 func (b *bench) deliver(first record.Offset, bodies ...string) {
@@ -315,7 +315,7 @@ func TestBadHBaseSettingsAreRefused(t *testing.T) {
 		"serializer=regex;serializer.rowKeyIndex=0": "must be called ROW_KEY",
 		"serializer=regex;serializer.rowKeyIndex=0;serializer.colNames=ROW_KEY": "besides ROW_KEY",
 	} {
-		err := sink.Check(topologies.SettingsOf(kinds.Sink, "hbase", properties("127.0.0.1:1", strings.Split(settings, ";")...)), false)
+		err := builtin.Kinds(nil).Check(topologies.SettingsOf(kinds.Sink, "hbase", properties("127.0.0.1:1", strings.Split(settings, ";")...)), false)
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want an error with %q", settings, err, want)
 		}
@@ -340,7 +340,7 @@ func TestHBaseSiteSuppliesWhatThePropertiesLeaveOpen(t *testing.T) {
 				{"hbase", "znodeParent=/hbase", "<nil>"},
 				{"asynchbase", "zookeeperQuorum=" + cluster.ZooKeeper, "<nil>"},
 			} {
-				s := makeSink(t, test.kind, properties("", test.setting), sink.Env{})
+				s := makeSink(t, test.kind, properties("", test.setting), api.Env{})
 				if got := fmt.Sprint(s.(api.Verifier).Verify(t.Context())); !strings.Contains(got, test.want) {
 					t.Errorf("%s with %s: got %s, want %s", test.kind, test.setting, got, test.want)
 				}

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/sink/sinktest"
 	"github.com/sluicehq/sluice/internal/client/stall/stalltest"
@@ -42,7 +42,7 @@ func TestAnHTTPSinkWaitsWhileASlowLinkMovesBytes(t *testing.T) {
 		link := stalltest.NewProxy(t, server.Listener.Addr().String(), 256<<10)
 		s := makeSink(t, "http", map[string]string{
 			"endpoint": "http://" + link.Addr, "batchFormat": format, "connectTimeout": "500", "requestTimeout": "500",
-		}, sink.Env{Counters: new(sink.Counters)})
+		}, api.Env{Counters: new(api.Counters)})
 		if err := kindtest.DeliverTo(t, s, strings.Repeat("x", 512<<10)); err != nil {
 			t.Errorf("%s, on a slow link: %v", format, err)
 		}

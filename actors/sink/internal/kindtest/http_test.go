@@ -15,7 +15,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/sink/sinktest"
 	"github.com/sluicehq/sluice/internal/testing/tier"
@@ -101,8 +101,8 @@ func TestTheStatusSaysWhatBecomesOfAnEvent(t *testing.T) {
 			texts := map[string]string{"endpoint": server.URL}
 			maps.Copy(texts, c.texts)
 			letter := ""
-			s := makeSink(t, "http", texts, sink.Env{
-				Log: slog.New(slog.DiscardHandler), Counters: new(sink.Counters), Compat: c.compat,
+			s := makeSink(t, "http", texts, api.Env{
+				Log: slog.New(slog.DiscardHandler), Counters: new(api.Counters), Compat: c.compat,
 				DeadLetter: func(_ *record.Slab, _ int, code, _ string) { letter = code },
 			})
 			defer s.Close()
@@ -123,7 +123,7 @@ func TestAnHTTPSinkTrustsTheAuthoritiesOfItsTruststore(t *testing.T) {
 		t.Fatal(err)
 	}
 	for path, trusted := range map[string]bool{truststore: true, "../../../source/testdata/keystores/java.p12": false, "": false} {
-		s := makeSink(t, "http", map[string]string{"endpoint": server.URL, "truststore": path, "truststore-password": "changeit"}, sink.Env{Counters: new(sink.Counters)})
+		s := makeSink(t, "http", map[string]string{"endpoint": server.URL, "truststore": path, "truststore-password": "changeit"}, api.Env{Counters: new(api.Counters)})
 		if err := kindtest.DeliverTo(t, s, "x"); (err == nil) != trusted || err != nil && !strings.Contains(err.Error(), "unknown authority") {
 			t.Errorf("truststore %q: %v", path, err)
 		}
@@ -141,7 +141,7 @@ func TestAnHTTPSinkSaysWhatIsWrongWithItsSettings(t *testing.T) {
 		{"headers.X-Key", "a\r\nX-Other: b", "control characters"},
 	} {
 		texts := map[string]string{"endpoint": "http://127.0.0.1:1/", c.name: c.value}
-		if _, err := kindtest.Maker("http", texts)(sink.Env{}); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, err := kindtest.Maker("http", texts)(api.Env{}); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s = %s: %v", c.name, c.value, err)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/partitiontest"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/producer"
-	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/sink/sinktest"
 	"github.com/sluicehq/sluice/actors/supervise"
@@ -102,12 +102,12 @@ func (b *broker) awaitLeader(r partition.Ref) {
 
 func (b *broker) Here(servers string) bool { return servers == "here:1" }
 
-func (b *broker) Topic(_ context.Context, name string) (sink.Topic, error) {
+func (b *broker) Topic(_ context.Context, name string) (producer.Topic, error) {
 	t := b.topics[name]
 	if t == nil {
-		return sink.Topic{}, fmt.Errorf("topic %q: %w", name, sink.ErrNoTopic)
+		return producer.Topic{}, fmt.Errorf("topic %q: %w", name, producer.ErrNoTopic)
 	}
-	return sink.Topic{ID: [16]byte{t.id}, Partitions: int32(len(t.refs))}, nil
+	return producer.Topic{ID: [16]byte{t.id}, Partitions: int32(len(t.refs))}, nil
 }
 
 var errDown = errors.New("down for the test")
@@ -171,12 +171,9 @@ func (b *broker) read(name string) (all []stored) {
 	return all
 }
 
-func (b *broker) maker(settings map[string]string) func(sink.Env) (sink.Sink, error) {
+func (b *broker) maker(settings map[string]string) func(api.Env) (api.Sink, error) {
 	settings["kafka.bootstrap.servers"] = "here:1"
-	return func(env sink.Env) (sink.Sink, error) {
-		env.Topics = b
-		return kindtest.Maker("kafka", settings)(env)
-	}
+	return kindtest.MakerOver(b, "kafka", settings)
 }
 
 // Also stopped at each of its steps, and though it is not a Durable sink.
@@ -219,7 +216,7 @@ func TestEveryEventIsOnceInATopicOfTheNodeWhateverHappens(t *testing.T) {
 		config.MaxMessageBytes = 400 // a batch goes in several pieces
 		name := fmt.Sprintf("round%d", round)
 		topic := b.grow(name, 3, config)
-		w := &feeding{t: t, rnd: rnd, state: sink.State{}, make: b.maker(map[string]string{
+		w := &feeding{t: t, rnd: rnd, state: api.State{}, make: b.maker(map[string]string{
 			"kafka.topic": name, "kafka.producer.compression.type": []string{"none", "lz4", "gzip", "none"}[round],
 		})}
 		w.open()
@@ -270,23 +267,23 @@ func TestEveryEventIsOnceInATopicOfTheNodeWhateverHappens(t *testing.T) {
 type feeding struct {
 	t              *testing.T
 	rnd            *rand.Rand
-	state          sink.State
-	make           func(sink.Env) (sink.Sink, error)
-	sink           sink.Sink
+	state          api.State
+	make           func(api.Env) (api.Sink, error)
+	sink           api.Sink
 	settled, taken int
 }
 
 // open starts a sink that knows what was kept, and nothing else.
 func (w *feeding) open() {
 	w.t.Helper()
-	state := sink.State{}
+	state := api.State{}
 	for k, v := range w.state {
 		state[k] = slices.Clone(v)
 	}
 	var err error
-	w.sink, err = w.make(sink.Env{
-		Log: slog.New(slog.DiscardHandler), Agent: "a1", Name: "k1", State: state, Sole: true, Replays: true, Counters: &sink.Counters{},
-		Keep: func(_ context.Context, s sink.State) error {
+	w.sink, err = w.make(api.Env{
+		Log: slog.New(slog.DiscardHandler), Agent: "a1", Name: "k1", State: state, Sole: true, Replays: true, Counters: &api.Counters{},
+		Keep: func(_ context.Context, s api.State) error {
 			for k, v := range s {
 				w.state[k] = slices.Clone(v)
 			}
@@ -322,7 +319,7 @@ func (w *feeding) deliver(end int) bool {
 	// The channel has a gap, as after a repair.
 	first := record.Offset(w.taken)
 	half := count / 2
-	batch := &sink.Batch{Channel: "c1", First: gapped(first), Views: []record.View{{Slab: s, Count: half}, {Slab: s, First: half, Count: count - half}},
+	batch := &api.Batch{Channel: "c1", First: gapped(first), Views: []record.View{{Slab: s, Count: half}, {Slab: s, First: half, Count: count - half}},
 		Places: []record.Offset{gapped(first), gapped(first + record.Offset(half))}}
 	if first < gapAt && first+record.Offset(half) > gapAt || first+record.Offset(half) < gapAt && first+record.Offset(count) > gapAt {
 		batch.Views = batch.Views[:0]
@@ -348,10 +345,10 @@ func gapped(o record.Offset) record.Offset {
 	return o
 }
 
-func (b *broker) send(headers, settings map[string]string, env sink.Env) (letters []string, err error) {
+func (b *broker) send(headers, settings map[string]string, env api.Env) (letters []string, err error) {
 	b.t.Helper()
-	env.Log, env.Agent, env.Name, env.Counters = slog.New(slog.DiscardHandler), "a1", "k1", &sink.Counters{}
-	env.Keep = func(context.Context, sink.State) error { return nil }
+	env.Log, env.Agent, env.Name, env.Counters = slog.New(slog.DiscardHandler), "a1", "k1", &api.Counters{}
+	env.Keep = func(context.Context, api.State) error { return nil }
 	env.DeadLetter = func(_ *record.Slab, _ int, code, _ string) { letters = append(letters, code) }
 	s, err := b.maker(settings)(env)
 	if err != nil {
@@ -365,7 +362,7 @@ func (b *broker) send(headers, settings map[string]string, env sink.Env) (letter
 	for k, v := range headers {
 		slab.SetHeader(0, k, []byte(v))
 	}
-	return letters, s.Deliver(context.Background(), &sink.Batch{Views: []record.View{slab.View()}, First: 5, Channel: "c1"})
+	return letters, s.Deliver(context.Background(), &api.Batch{Views: []record.View{slab.View()}, First: 5, Channel: "c1"})
 }
 
 func TestAnEventBecomesARecordOfTheNodeAsInFlume(t *testing.T) {
@@ -373,11 +370,11 @@ func TestAnEventBecomesARecordOfTheNodeAsInFlume(t *testing.T) {
 	b.grow("four", 4, partition.Defaults())
 	for _, sole := range []bool{true, false} {
 		headers := map[string]string{"key": "k", "part": "3", "ts": "77", "h": "v", "ignored": "x"}
-		if letters, err := b.send(headers, map[string]string{"kafka.topic": "four", "partitionIdHeader": "part", "timestampHeader": "ts", "header.h": "kafka-h"}, sink.Env{Sole: sole}); err != nil || len(letters) > 0 {
+		if letters, err := b.send(headers, map[string]string{"kafka.topic": "four", "partitionIdHeader": "part", "timestampHeader": "ts", "header.h": "kafka-h"}, api.Env{Sole: sole}); err != nil || len(letters) > 0 {
 			t.Fatal(letters, err)
 		}
 	}
-	if letters, err := b.send(map[string]string{"key": "abc", "topic": "four"}, map[string]string{"kafka.topic": "x", "useFlumeEventFormat": "true"}, sink.Env{}); err != nil || len(letters) > 0 {
+	if letters, err := b.send(map[string]string{"key": "abc", "topic": "four"}, map[string]string{"kafka.topic": "x", "useFlumeEventFormat": "true"}, api.Env{}); err != nil || len(letters) > 0 {
 		t.Fatal(letters, err)
 	}
 	where := int(producer.ForKey([]byte("abc"), 4))
@@ -407,7 +404,7 @@ func TestWhatATopicOfTheNodeNeverTakesIsADeadLetter(t *testing.T) {
 	b.grow("small", 1, small)
 	b.grow("dated", 1, dated)
 	for topic, want := range map[string]string{"compacted": "key", "small": "size", "dated": "timestamp", "missing": "topic"} {
-		letters, err := b.send(map[string]string{"ts": "1000"}, map[string]string{"kafka.topic": topic, "timestampHeader": "ts"}, sink.Env{Sole: true})
+		letters, err := b.send(map[string]string{"ts": "1000"}, map[string]string{"kafka.topic": topic, "timestampHeader": "ts"}, api.Env{Sole: true})
 		if err != nil || !slices.Equal(letters, []string{want}) {
 			t.Errorf("%s: dead letters %v, %v; want %s", topic, letters, err, want)
 		}
@@ -419,7 +416,7 @@ func TestWhatATopicOfTheNodeNeverTakesIsADeadLetter(t *testing.T) {
 func TestASinkWithAnotherWayToThePartitionsIsAnotherFeeder(t *testing.T) {
 	b := newBroker(t)
 	b.grow("t", 1, partition.Defaults())
-	state := sink.State{}
+	state := api.State{}
 	send := func(channel string, settings map[string]string) {
 		t.Helper()
 		w := &feeding{t: t, state: state, make: b.maker(settings)}
@@ -427,7 +424,7 @@ func TestASinkWithAnotherWayToThePartitionsIsAnotherFeeder(t *testing.T) {
 		s := record.NewSlab(10)
 		defer s.Release()
 		s.Append([]byte("x"))
-		if err := w.sink.Deliver(t.Context(), &sink.Batch{Channel: channel, First: 9, Views: []record.View{s.View()}}); err != nil {
+		if err := w.sink.Deliver(t.Context(), &api.Batch{Channel: channel, First: 9, Views: []record.View{s.View()}}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -458,7 +455,7 @@ func (b *broker) spread(t *testing.T, sole bool, events int, property, value str
 		b.grow(topic, 4, partition.Defaults())
 	}
 	make := b.maker(map[string]string{"kafka.topic": topics[0], "kafka.producer." + property: value})
-	w := &feeding{t: t, state: sink.State{}, make: func(env sink.Env) (sink.Sink, error) {
+	w := &feeding{t: t, state: api.State{}, make: func(env api.Env) (api.Sink, error) {
 		env.Sole = sole
 		return make(env)
 	}}
@@ -470,7 +467,7 @@ func (b *broker) spread(t *testing.T, sole bool, events int, property, value str
 		s.SetHeader(n, "key", []byte("key"))
 		s.SetHeader(n, "topic", []byte(topics[n%len(topics)]))
 	}
-	if err := w.sink.Deliver(t.Context(), &sink.Batch{Channel: "c1", Views: []record.View{s.View()}}); err != nil {
+	if err := w.sink.Deliver(t.Context(), &api.Batch{Channel: "c1", Views: []record.View{s.View()}}); err != nil {
 		t.Fatal(err)
 	}
 	for _, topic := range topics {

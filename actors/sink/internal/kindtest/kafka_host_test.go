@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/kindtest"
 	"github.com/sluicehq/sluice/internal/testing/tier"
 )
@@ -18,11 +18,10 @@ type hostTopics struct{ *broker }
 func (hostTopics) AddRecords(string, int64)         {}
 func (hostTopics) SetRecords(string, string, int64) {}
 
-func (b *broker) hostMaker(topic string, sole bool) func(sink.Env) (sink.Sink, error) {
-	return func(env sink.Env) (sink.Sink, error) {
-		env.Topics = hostTopics{b}
+func (b *broker) hostMaker(topic string, sole bool) func(api.Env) (api.Sink, error) {
+	return func(env api.Env) (api.Sink, error) {
 		env.Sole = sole
-		return kindtest.Maker("kafka", map[string]string{"kafka.bootstrap.servers": "here:1", "kafka.topic": topic})(env)
+		return kindtest.MakerOver(hostTopics{b}, "kafka", map[string]string{"kafka.bootstrap.servers": "here:1", "kafka.topic": topic})(env)
 	}
 }
 
@@ -32,7 +31,7 @@ func TestTheFirstEventsOfHostsSpreadOverThePartitions(t *testing.T) {
 	for topic, sole := range map[string]bool{"exactly": true, "at-least": false} {
 		b.grow(topic, 3, partition.Defaults())
 		for range 60 { // one run in 10^10 leaves a partition out
-			w := &feeding{t: t, rnd: rand.New(rand.NewPCG(1, 1)), state: sink.State{}, make: b.hostMaker(topic, sole)}
+			w := &feeding{t: t, rnd: rand.New(rand.NewPCG(1, 1)), state: api.State{}, make: b.hostMaker(topic, sole)}
 			w.open()
 			if !w.deliver(1) {
 				t.Fatal("the delivery has failed")
@@ -57,7 +56,7 @@ func TestEventsInFlightAcrossAnUpgradeAndRestartsArriveOnce(t *testing.T) {
 	for round := range 5 {
 		name := fmt.Sprint("t", round)
 		b.grow(name, 4, partition.Defaults())
-		w := &feeding{t: t, rnd: rnd, state: sink.State{}, make: b.maker(map[string]string{"kafka.topic": name})}
+		w := &feeding{t: t, rnd: rnd, state: api.State{}, make: b.maker(map[string]string{"kafka.topic": name})}
 		run := func(end int) {
 			for w.open(); w.taken < end; {
 				if !w.deliver(end) {
@@ -91,8 +90,8 @@ func TestADowngradeRepeatsEventsInFlightOnceAndSkipsNone(t *testing.T) {
 	tier.Medium(t)
 	b := newBroker(t)
 	b.grow("t", 16, partition.Defaults())
-	w := &feeding{t: t, rnd: rand.New(rand.NewPCG(1, 1)), state: sink.State{}}
-	run := func(release func(sink.Env) (sink.Sink, error), end int) {
+	w := &feeding{t: t, rnd: rand.New(rand.NewPCG(1, 1)), state: api.State{}}
+	run := func(release func(api.Env) (api.Sink, error), end int) {
 		w.make = release
 		for w.open(); w.taken < end; {
 			if !w.deliver(end) {

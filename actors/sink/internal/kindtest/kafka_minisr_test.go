@@ -5,7 +5,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/producer"
-	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/kindtest"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -36,15 +36,12 @@ func (t shortTarget) Append(a partition.Append) {
 func TestKafkaSinkIntoItsNodeWithAcksAllWaitsForMinISR(t *testing.T) {
 	b := &shortOfReplicas{broker: newBroker(t), short: true}
 	b.grow("t", 1, partition.Defaults())
-	w := &feeding{t: t, state: sink.State{}, make: func(env sink.Env) (sink.Sink, error) {
-		env.Topics = b
-		return kindtest.Maker("kafka", map[string]string{"kafka.bootstrap.servers": "here:1", "kafka.topic": "t", "kafka.producer.acks": "all"})(env)
-	}}
+	w := &feeding{t: t, state: api.State{}, make: kindtest.MakerOver(b, "kafka", map[string]string{"kafka.bootstrap.servers": "here:1", "kafka.topic": "t", "kafka.producer.acks": "all"})}
 	w.open()
 	s := record.NewSlab(1 << 10)
 	defer s.Release()
 	s.Append([]byte("x"))
-	batch := &sink.Batch{Channel: "c", Views: []record.View{s.View()}}
+	batch := &api.Batch{Channel: "c", Views: []record.View{s.View()}}
 	for try := range 3 {
 		if w.sink.Deliver(t.Context(), batch) == nil {
 			t.Fatalf("try %d: delivered with too few replicas", try)

@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/sink/sinktest"
 	"github.com/sluicehq/sluice/internal/testing/peers"
@@ -126,7 +126,7 @@ func send(t *testing.T, headers, settings map[string]string, topics ...string) (
 	c := newCluster(t)
 	settings["kafka.bootstrap.servers"] = c.servers
 	var letters []string
-	s := makeSink(t, "kafka", settings, sink.Env{Log: slog.New(slog.DiscardHandler), Agent: "a1", Name: "k1", Counters: &sink.Counters{},
+	s := makeSink(t, "kafka", settings, api.Env{Log: slog.New(slog.DiscardHandler), Agent: "a1", Name: "k1", Counters: &api.Counters{},
 		DeadLetter: func(_ *record.Slab, _ int, code, reason string) { letters = append(letters, code+": "+reason) }})
 	defer s.Close()
 	slab := record.NewSlab(100)
@@ -136,7 +136,7 @@ func send(t *testing.T, headers, settings map[string]string, topics ...string) (
 	for k, v := range headers {
 		slab.SetHeader(0, k, []byte(v))
 	}
-	if err := s.Deliver(context.Background(), &sink.Batch{Views: []record.View{slab.View()}, First: -1}); err != nil {
+	if err := s.Deliver(context.Background(), &api.Batch{Views: []record.View{slab.View()}, First: -1}); err != nil {
 		t.Fatal(err)
 	}
 	var all []*kgo.Record
@@ -204,8 +204,8 @@ func TestEventsThatAClusterNeverTakesAreDeadLetters(t *testing.T) {
 	tier.Slow(t)
 	c := newCluster(t)
 	var letters []string
-	s := makeSink(t, "kafka", map[string]string{"kafka.bootstrap.servers": c.servers, "kafka.topic": "t", "kafka.producer.compression.type": "none"}, sink.Env{
-		Log: slog.New(slog.DiscardHandler), Counters: &sink.Counters{},
+	s := makeSink(t, "kafka", map[string]string{"kafka.bootstrap.servers": c.servers, "kafka.topic": "t", "kafka.producer.compression.type": "none"}, api.Env{
+		Log: slog.New(slog.DiscardHandler), Counters: &api.Counters{},
 		DeadLetter: func(_ *record.Slab, i int, code, _ string) { letters = append(letters, fmt.Sprint(i, " ", code)) },
 	})
 	defer s.Close()
@@ -226,7 +226,7 @@ func TestEventsThatAClusterNeverTakesAreDeadLetters(t *testing.T) {
 	}
 	slab.SetHeader(7, "topic", []byte("no/topic"))
 	slab.SetHeader(8, "topic", nil)
-	if err := s.Deliver(t.Context(), &sink.Batch{Views: []record.View{slab.View()}, First: -1}); err != nil {
+	if err := s.Deliver(t.Context(), &api.Batch{Views: []record.View{slab.View()}, First: -1}); err != nil {
 		t.Fatal(err)
 	}
 	got := ""
@@ -259,8 +259,8 @@ func TestADeliveryToAClusterThatIsDownFailsInTheEnd(t *testing.T) {
 	for _, acks := range []string{"1", "all"} {
 		c := newCluster(t)
 		synctest.Test(t, func(t *testing.T) {
-			s := makeSink(t, "kafka", map[string]string{"kafka.bootstrap.servers": c.servers, "kafka.topic": "t", "kafka.producer.acks": acks}, sink.Env{
-				Log: slog.New(slog.DiscardHandler), Counters: &sink.Counters{},
+			s := makeSink(t, "kafka", map[string]string{"kafka.bootstrap.servers": c.servers, "kafka.topic": "t", "kafka.producer.acks": acks}, api.Env{
+				Log: slog.New(slog.DiscardHandler), Counters: &api.Counters{},
 			})
 			defer s.Close()
 			if err := kindtest.DeliverTo(t, s, "an event of 1970"); err != nil {
@@ -272,7 +272,7 @@ func TestADeliveryToAClusterThatIsDownFailsInTheEnd(t *testing.T) {
 			slab := record.NewSlab(100)
 			defer slab.Release()
 			slab.Append([]byte("x"))
-			if err := s.Deliver(ctx, &sink.Batch{Views: []record.View{slab.View()}, First: -1}); err == nil || ctx.Err() != nil {
+			if err := s.Deliver(ctx, &api.Batch{Views: []record.View{slab.View()}, First: -1}); err == nil || ctx.Err() != nil {
 				t.Errorf("acks=%s, when it is down: %v; want an error before the hour is over", acks, err)
 			}
 		})
@@ -293,7 +293,7 @@ func TestAKafkaSinkThatCannotBeIsToldWhy(t *testing.T) {
 		{"kafka.bootstrap.servers": "localhost:1", "kafka.producer.acks": "2"},
 		{"kafka.bootstrap.servers": "localhost:1", "kafka.producer.transactional.id": "t"},
 	} {
-		made, err := kindtest.Maker("kafka", s)(sink.Env{Log: slog.New(slog.DiscardHandler), Counters: &sink.Counters{}})
+		made, err := kindtest.Maker("kafka", s)(api.Env{Log: slog.New(slog.DiscardHandler), Counters: &api.Counters{}})
 		if err == nil {
 			made.Close()
 			t.Errorf("%v is taken", s)

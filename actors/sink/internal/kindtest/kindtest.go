@@ -6,24 +6,31 @@ package kindtest
 import (
 	"testing"
 
-	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/actors/producer"
+	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/actors/sink/builtin"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // Maker makes sinks of a kind with settings.
-func Maker(kind string, texts map[string]string) func(sink.Env) (sink.Sink, error) {
-	return func(env sink.Env) (sink.Sink, error) {
-		return sink.New(topologies.SettingsOf(kinds.Sink, kind, texts), env)
+func Maker(kind string, texts map[string]string) func(api.Env) (api.Sink, error) {
+	return MakerOver(nil, kind, texts)
+}
+
+// MakerOver is Maker for a node that has these topics.
+func MakerOver(topics producer.Topics, kind string, texts map[string]string) func(api.Env) (api.Sink, error) {
+	return func(env api.Env) (api.Sink, error) {
+		return builtin.Kinds(topics).New(topologies.SettingsOf(kinds.Sink, kind, texts), env)
 	}
 }
 
 // DeliverTo delivers one event with a header.
-func DeliverTo(t *testing.T, s sink.Sink, body string) error {
+func DeliverTo(t *testing.T, s api.Sink, body string) error {
 	slab := record.NewSlab(100)
 	defer slab.Release()
 	slab.Append([]byte(body))
 	slab.SetHeader(0, "host", []byte("h1"))
-	return s.Deliver(t.Context(), &sink.Batch{Views: []record.View{slab.View()}, First: -1})
+	return s.Deliver(t.Context(), &api.Batch{Views: []record.View{slab.View()}, First: -1})
 }

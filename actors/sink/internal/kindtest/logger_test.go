@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/sink/sinktest"
 )
@@ -26,7 +26,7 @@ func TestLoggerKeepsThePromisesOfASink(t *testing.T) {
 	sinktest.Run(t, func(*testing.T) sinktest.Target {
 		log := &lines{}
 		return sinktest.Target{
-			New: func(env sink.Env) (sink.Sink, error) {
+			New: func(env api.Env) (api.Sink, error) {
 				env.Log = slog.New(log)
 				return kindtest.Maker("logger", map[string]string{"maxBytesToLog": "1000"})(env)
 			},

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/sink/sinktest"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -17,11 +17,11 @@ func TestNullKeepsThePromisesOfASink(t *testing.T) {
 	})
 }
 
-func nullBatch(records int) *sink.Batch {
-	return &sink.Batch{Views: []record.View{{Slab: record.NewSlab(1), Count: records}}}
+func nullBatch(records int) *api.Batch {
+	return &api.Batch{Views: []record.View{{Slab: record.NewSlab(1), Count: records}}}
 }
 
-func makeSink(t testing.TB, kind string, texts map[string]string, env sink.Env) sink.Sink {
+func makeSink(t testing.TB, kind string, texts map[string]string, env api.Env) api.Sink {
 	t.Helper()
 	s, err := kindtest.Maker(kind, texts)(env)
 	if err != nil {
@@ -33,7 +33,7 @@ func makeSink(t testing.TB, kind string, texts map[string]string, env sink.Env) 
 func TestNullSaysWhenItPassesAMultipleOfLogEveryNEvents(t *testing.T) {
 	for records, want := range map[int]string{1: "", 2: "events=2\n", 5: "events=4\n"} {
 		var log strings.Builder
-		s := makeSink(t, "null", map[string]string{"logEveryNEvents": "2"}, sink.Env{Log: slog.New(slog.NewTextHandler(&log, nil))})
+		s := makeSink(t, "null", map[string]string{"logEveryNEvents": "2"}, api.Env{Log: slog.New(slog.NewTextHandler(&log, nil))})
 		if err := s.Deliver(t.Context(), nullBatch(records)); err != nil {
 			t.Fatal(err)
 		}
@@ -44,13 +44,13 @@ func TestNullSaysWhenItPassesAMultipleOfLogEveryNEvents(t *testing.T) {
 }
 
 func TestSettingsThatMakeNoSenseAreRefused(t *testing.T) {
-	if _, err := kindtest.Maker("null", map[string]string{"logEveryNEvents": "0"})(sink.Env{}); err == nil {
+	if _, err := kindtest.Maker("null", map[string]string{"logEveryNEvents": "0"})(api.Env{}); err == nil {
 		t.Error("logEveryNEvents = 0: accepted, want an error")
 	}
 }
 
 func BenchmarkNull(b *testing.B) {
-	s := makeSink(b, "null", nil, sink.Env{Log: slog.New(slog.DiscardHandler)})
+	s := makeSink(b, "null", nil, api.Env{Log: slog.New(slog.DiscardHandler)})
 	batch := nullBatch(1000)
 	b.ReportAllocs()
 	for b.Loop() {

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/internal/otlp"
-	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/sink/sinktest"
@@ -117,14 +116,14 @@ func TestOTLPDoesNotQuoteAHeaderThatTheReceiverRepeats(t *testing.T) {
 
 // trial is a sink and its dead letters.
 type trial struct {
-	sink.Sink
+	api.Sink
 	letters []string
 }
 
 func open(t *testing.T, settings map[string]string) *trial {
 	tr := new(trial)
 	var err error
-	tr.Sink, err = kindtest.Maker("otlp", settings)(sink.Env{Log: slog.New(slog.DiscardHandler), Counters: new(sink.Counters),
+	tr.Sink, err = kindtest.Maker("otlp", settings)(api.Env{Log: slog.New(slog.DiscardHandler), Counters: new(api.Counters),
 		DeadLetter: func(s *record.Slab, i int, code, reason string) {
 			tr.letters = append(tr.letters, string(s.Body(i))+": "+code+": "+reason)
 		}})
@@ -141,7 +140,7 @@ func (tr *trial) deliver(t *testing.T, bodies ...string) error {
 	for _, body := range bodies {
 		slab.Append([]byte(body))
 	}
-	return tr.Deliver(t.Context(), &sink.Batch{Views: []record.View{slab.View()}, First: -1})
+	return tr.Deliver(t.Context(), &api.Batch{Views: []record.View{slab.View()}, First: -1})
 }
 
 func TestTheResponseSaysWhatBecomesOfABatch(t *testing.T) {
@@ -220,7 +219,7 @@ func TestBadSettingsAreRefused(t *testing.T) {
 	for name, value := range map[string]string{"endpoint": "http://u:hunter2@127.0.0.1:1", "token": "hunter2\r\nX: y", "headers.a b": "x", "headers.content-type": "x"} {
 		settings := map[string]string{"endpoint": "http://127.0.0.1:1"}
 		settings[name] = value
-		if _, err := kindtest.Maker("otlp", settings)(sink.Env{}); err == nil || !strings.Contains(err.Error(), name) || strings.Contains(err.Error(), "hunter2") {
+		if _, err := kindtest.Maker("otlp", settings)(api.Env{}); err == nil || !strings.Contains(err.Error(), name) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: got %v", name, err)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
-	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/kindtest"
 	"github.com/sluicehq/sluice/internal/client/stall/stalltest"
 	"github.com/sluicehq/sluice/internal/testing/tier"
@@ -58,8 +58,8 @@ func TestAnEventCrossesASlowLinkWhateverTheTimeout(t *testing.T) {
 	} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
-			s := makeSink(t, kind, start(t), sink.Env{
-				Log: slog.New(slog.DiscardHandler), Counters: new(sink.Counters),
+			s := makeSink(t, kind, start(t), api.Env{
+				Log: slog.New(slog.DiscardHandler), Counters: new(api.Counters),
 				DeadLetter: func(_ *record.Slab, _ int, _, reason string) { t.Errorf("a dead letter: %s", reason) },
 			})
 			defer func() { _ = s.Close() }()

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/sink/sinktest"
 	"github.com/sluicehq/sluice/internal/flumerpc/thriftrpc"
@@ -80,12 +80,12 @@ func TestThriftKeepsThePromisesOfASink(t *testing.T) {
 func TestAThriftSinkSaysWhatItWasAnswered(t *testing.T) {
 	c := newCollector(t)
 	c.status = thriftrpc.Failed
-	s := makeSink(t, "thrift", c.settings(), sink.Env{Counters: new(sink.Counters)})
+	s := makeSink(t, "thrift", c.settings(), api.Env{Counters: new(api.Counters)})
 	defer s.Close()
 	if err := kindtest.DeliverTo(t, s, "x"); err == nil || !strings.Contains(err.Error(), "answered FAILED") {
 		t.Errorf("a full channel: %v", err)
 	}
-	if _, err := kindtest.Maker("thrift", c.settings("kerberos", "true"))(sink.Env{}); err == nil || !strings.Contains(err.Error(), "server-principal") {
+	if _, err := kindtest.Maker("thrift", c.settings("kerberos", "true"))(api.Env{}); err == nil || !strings.Contains(err.Error(), "server-principal") {
 		t.Errorf("Kerberos: %v", err)
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/filetest"
 	"github.com/sluicehq/sluice/actors/source/internal/journald"
@@ -57,7 +56,7 @@ func prepare(t *testing.T, j *journaltest.Journal, from checkpoints, more settin
 	r.env.Checkpoints, r.env.AllowExec = from, false
 	all := settings{"directory": j.Dir}
 	maps.Copy(all, more)
-	r.src = sourcetest.New(t, "journald", all, r.env)
+	r.src = sourcetest.New(t, journald.New, "journald", all, r.env)
 	journald.AsLocal(r.src, j.Boot)
 	return r
 }
@@ -109,11 +108,11 @@ func (r *run) expectLoss(entries int64) {
 
 func TestJournaldKeepsTheContractOfASource(t *testing.T) {
 	tier.Medium(t)
-	sourcetest.Run(t, sourcetest.Subject{Kind: "journald", Replays: true, Place: func(t *testing.T) sourcetest.Place {
+	sourcetest.Run(t, sourcetest.Subject{Kind: "journald", New: journald.New, Replays: true, Place: func(t *testing.T) sourcetest.Place {
 		j := journaltest.New(t)
 		return sourcetest.Place{
 			Settings: settings{"directory": j.Dir, "batchSize": "10"},
-			Feed: func(_ context.Context, _ source.Source, first, n int) error {
+			Feed: func(_ context.Context, _ api.Source, first, n int) error {
 				var entries strings.Builder
 				for i := range n {
 					entries.Write(j.Entry("MESSAGE=" + sourcetest.Line(first+i)))
@@ -491,7 +490,7 @@ func TestBadSettingsAreRefused(t *testing.T) {
 		"fields":       {"message", "A,B", "A=b"},
 	} {
 		for _, value := range values {
-			_, err := source.New(topologies.SettingsOf(kinds.Source, "journald", settings{property: value}), sourcetest.Env(t))
+			_, err := journald.New(topologies.SettingsOf(kinds.Source, "journald", settings{property: value}), sourcetest.Env(t))
 			if err == nil || !strings.Contains(err.Error(), property) {
 				t.Errorf("%s = %s: got %v, want an error that names the property", property, value, err)
 			}

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/source"
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 	"github.com/sluicehq/sluice/internal/flumerpc/avrorpc"
@@ -49,8 +49,8 @@ func feedCalls(first, n int, call func(bodies []string) (taken bool, err error))
 }
 
 func TestAvro(t *testing.T) {
-	sourcetest.Run(t, sourcetest.Subject{Kind: "avro", Place: func(*testing.T) sourcetest.Place {
-		return sourcetest.Place{Settings: kindtest.Settings(), Feed: func(ctx context.Context, src source.Source, first, n int) error {
+	sourcetest.Run(t, sourcetest.Subject{Kind: "avro", New: builtIn.New, Place: func(*testing.T) sourcetest.Place {
+		return sourcetest.Place{Settings: kindtest.Settings(), Feed: func(ctx context.Context, src api.Source, first, n int) error {
 			conn, err := kindtest.Connect(ctx, "tcp", src)
 			if err != nil {
 				return err
@@ -91,7 +91,7 @@ func TestAvroClientsOfEveryVersionCompressAndSpeakTLS(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var out sourcetest.Out
-			src, _ := kindtest.Running(t, "avro", &out, c.kv...)
+			src, _ := kindtest.Running(t, builtIn.New, "avro", &out, c.kv...)
 			client := avrorpc.NewClient(c.inner(c.outer(kindtest.Dial(t, src))))
 			defer client.Close()
 			for i := range 3 {
@@ -115,7 +115,7 @@ func TestWhatIsNoCallOfFlumeIsRefused(t *testing.T) {
 		{"append", func(b []byte) []byte { return append(b, 0, 2, 'x', 1) }, "after the events"},
 	} {
 		var out sourcetest.Out
-		src, env := kindtest.Running(t, "avro", &out)
+		src, env := kindtest.Running(t, builtIn.New, "avro", &out)
 		client := avrorpc.NewClient(kindtest.Dial(t, src))
 		if _, err := client.Do(c.name, c.args, time.Now().Add(20*time.Second)); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", c.name, err, c.want)
@@ -136,7 +136,7 @@ func TestRulesSayWhoMayConnect(t *testing.T) {
 		"deny:name:local*":               false,
 	} {
 		var out sourcetest.Out
-		src, _ := kindtest.Running(t, "avro", &out, "ipFilter", "true", "ipFilterRules", rules)
+		src, _ := kindtest.Running(t, builtIn.New, "avro", &out, "ipFilter", "true", "ipFilterRules", rules)
 		client := avrorpc.NewClient(kindtest.Dial(t, src))
 		if _, err := client.Do(calls.AppendBatch, events("x"), time.Now().Add(20*time.Second)); (err == nil) != allowed {
 			t.Errorf("%s: %v", rules, err)
@@ -144,7 +144,7 @@ func TestRulesSayWhoMayConnect(t *testing.T) {
 		client.Close()
 	}
 	for _, rules := range []string{"", "allow:127.0.0.1", "permit:ip:*", "allow:ip:[", "allow:host:*"} {
-		_, err := source.New(topologies.SettingsOf(kinds.Source, "avro", kindtest.Settings("ipFilter", "true", "ipFilterRules", rules)), sourcetest.Env(t))
+		_, err := builtIn.New(topologies.SettingsOf(kinds.Source, "avro", kindtest.Settings("ipFilter", "true", "ipFilterRules", rules)), sourcetest.Env(t))
 		if err == nil || !strings.Contains(err.Error(), "ipFilterRules") {
 			t.Errorf("%q: %v", rules, err)
 		}

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/sluicehq/sluice/actors/source"
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -21,7 +21,7 @@ type Tally struct {
 	Goal    int64
 }
 
-func (c *Tally) Emit(ctx context.Context, batch *record.Slab, _ source.Checkpoint) error {
+func (c *Tally) Emit(ctx context.Context, batch *record.Slab, _ api.Checkpoint) error {
 	return c.Store(ctx, batch)
 }
 
@@ -47,7 +47,7 @@ type Counting struct {
 	Done           context.CancelFunc
 }
 
-func (c *Counting) Emit(ctx context.Context, batch *record.Slab, _ source.Checkpoint) error {
+func (c *Counting) Emit(ctx context.Context, batch *record.Slab, _ api.Checkpoint) error {
 	c.Bytes += batch.BodyBytes() + batch.Len()
 	c.Batches++
 	batch.Release()

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/source"
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 	"github.com/sluicehq/sluice/internal/testing/tier"
@@ -29,19 +29,19 @@ func command(t *testing.T, settings ...string) *sourcetest.Out {
 	return out
 }
 
-func newCommand(t *testing.T, settings ...string) source.Source {
+func newCommand(t *testing.T, settings ...string) api.Source {
 	t.Helper()
 	all := map[string]string{}
 	for i := 0; i < len(settings); i += 2 {
 		all[settings[i]] = settings[i+1]
 	}
-	return sourcetest.New(t, "exec", all, sourcetest.Env(t))
+	return sourcetest.New(t, builtIn.New, "exec", all, sourcetest.Env(t))
 }
 
 func TestExecKeepsWhatEverySourcePromises(t *testing.T) {
 	tier.Medium(t)
 	sourcetest.Run(t, sourcetest.Subject{
-		Kind: "exec",
+		Kind: "exec", New: builtIn.New,
 		Place: func(t *testing.T) sourcetest.Place {
 			path := filepath.Join(t.TempDir(), "log")
 			if err := os.WriteFile(path, nil, 0o644); err != nil {
@@ -49,7 +49,7 @@ func TestExecKeepsWhatEverySourcePromises(t *testing.T) {
 			}
 			return sourcetest.Place{
 				Settings: map[string]string{"command": "tail -n +1 -F -s 0.01 " + path, "batchSize": "10", "batchTimeout": "20"},
-				Feed: func(_ context.Context, _ source.Source, first, n int) error {
+				Feed: func(_ context.Context, _ api.Source, first, n int) error {
 					f, err := os.OpenFile(path, os.O_APPEND|os.O_WRONLY, 0)
 					if err != nil {
 						return err
@@ -114,7 +114,7 @@ func TestExecSendsFullBatchesAndTheRestAfterAWhile(t *testing.T) {
 func TestExecLosesNothingToAFullChannel(t *testing.T) {
 	out := new(sourcetest.Out)
 	out.SetFull(true)
-	src := sourcetest.New(t, "exec", map[string]string{"command": "seq 1 1000"}, sourcetest.Env(t))
+	src := sourcetest.New(t, builtIn.New, "exec", map[string]string{"command": "seq 1 1000"}, sourcetest.Env(t))
 	run := sourcetest.Start(t, src, out)
 	out.WaitBlocked(t)
 	out.SetFull(false)
@@ -136,7 +136,7 @@ func TestExecCountsWhatItLosesWhenItIsStopped(t *testing.T) {
 	out := new(sourcetest.Out)
 	out.SetFull(true)
 	env := sourcetest.Env(t)
-	src := sourcetest.New(t, "exec", map[string]string{"shell": "/bin/sh -c", "command": "seq 10; exec sleep 1000", "batchSize": "10"}, env)
+	src := sourcetest.New(t, builtIn.New, "exec", map[string]string{"shell": "/bin/sh -c", "command": "seq 10; exec sleep 1000", "batchSize": "10"}, env)
 	run := sourcetest.Start(t, src, out)
 	out.WaitBlocked(t)
 	run.Stop()
@@ -215,14 +215,14 @@ func stateOf(pid int) string {
 func TestExecIsRefusedWhereCommandsMayNotRun(t *testing.T) {
 	env := sourcetest.Env(t)
 	env.AllowExec = false
-	if _, err := kindtest.NewSource("exec", map[string]string{"command": "echo"}, env); err == nil || !strings.Contains(err.Error(), "--allow-exec") {
+	if _, err := kindtest.NewSource(builtIn.New, "exec", map[string]string{"command": "echo"}, env); err == nil || !strings.Contains(err.Error(), "--allow-exec") {
 		t.Errorf("got %v", err)
 	}
 	env.AllowExec = true
 	for key, value := range map[string]string{"command": " ", "charset": "no", "batchSize": "x"} {
 		settings := map[string]string{"command": "echo"}
 		settings[key] = value
-		if _, err := kindtest.NewSource("exec", settings, env); err == nil || !strings.Contains(err.Error(), key) {
+		if _, err := kindtest.NewSource(builtIn.New, "exec", settings, env); err == nil || !strings.Contains(err.Error(), key) {
 			t.Errorf("%s = %q: got %v", key, value, err)
 		}
 	}
@@ -233,7 +233,7 @@ func TestExecReplacesMalformedTextWithFlumesDefects(t *testing.T) {
 		env := sourcetest.Env(t)
 		env.Compat = true
 		out := new(sourcetest.Out)
-		src := sourcetest.New(t, "exec", map[string]string{"shell": "/bin/sh -c", "command": `printf 'a\377b\n'`, "charset": charset}, env)
+		src := sourcetest.New(t, builtIn.New, "exec", map[string]string{"shell": "/bin/sh -c", "command": `printf 'a\377b\n'`, "charset": charset}, env)
 		if err := sourcetest.Start(t, src, out).Wait(); err != nil {
 			t.Fatal(err)
 		}
@@ -293,7 +293,7 @@ func TestExecJoinsLines(t *testing.T) {
 func TestExecMarksOnlyALineThatAKillHasCutShort(t *testing.T) {
 	for end, want := range map[string]string{"exit 1": "", "kill -9 $$": "true"} {
 		var out sourcetest.Out
-		kindtest.Running(t, "exec", &out, "shell", "/bin/sh -c", "command", `printf 'whole\nhal'; `+end)
+		kindtest.Running(t, builtIn.New, "exec", &out, "shell", "/bin/sh -c", "command", `printf 'whole\nhal'; `+end)
 		got := out.WaitRecords(t, 2)
 		if got[0].Headers["truncated"] != "" || got[1].Body != "hal" || got[1].Headers["truncated"] != want {
 			t.Errorf("%s: got %v, want truncated=%q on the last event", end, got, want)

@@ -15,7 +15,8 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/internal/hadoopfile"
-	"github.com/sluicehq/sluice/actors/sink"
+	sinkapi "github.com/sluicehq/sluice/actors/sink/api"
+	sinks "github.com/sluicehq/sluice/actors/sink/builtin"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -40,16 +41,16 @@ func written(t testing.TB, fileType, codec, writeFormat string) (name string, da
 		values["hdfs.codeC"] = topologies.Value{Text: codec}
 	}
 	kind, _ := kinds.Lookup(kinds.Sink, "hdfs")
-	s, err := sink.New(topologies.NewSettings(kind, "k1", values), sink.Env{
-		Log: slog.New(slog.DiscardHandler), Counters: new(sink.Counters), Keep: func(context.Context, sink.State) error { return nil },
+	s, err := sinks.Kinds(nil).New(topologies.NewSettings(kind, "k1", values), sinkapi.Env{
+		Log: slog.New(slog.DiscardHandler), Counters: new(sinkapi.Counters), Keep: func(context.Context, sinkapi.State) error { return nil },
 	})
 	must(err)
 	for i, body := range bodies {
 		slab := record.NewSlab(len(body))
 		slab.Append([]byte(body))
 		slab.SetHeader(0, "timestamp", []byte(strconv.Itoa(1000+i)))
-		must(s.Deliver(t.Context(), &sink.Batch{Views: []record.View{slab.View()}, First: -1}))
-		pending := s.(sink.Durable).Pending()
+		must(s.Deliver(t.Context(), &sinkapi.Batch{Views: []record.View{slab.View()}, First: -1}))
+		pending := s.(sinkapi.Durable).Pending()
 		_, err := pending.Sync()
 		must(err)
 		pending.Committed()

@@ -21,7 +21,7 @@ func BenchmarkHTTP(b *testing.B) {
 	body := "[" + strings.Join(events, ",") + "]"
 	request := fmt.Sprintf("POST / HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
 	const clients = 4
-	src := sourcetest.New(b, "http", kindtest.Settings(), sourcetest.Env(b))
+	src := sourcetest.New(b, builtIn.New, "http", kindtest.Settings(), sourcetest.Env(b))
 	out := &kindtest.Tally{Reached: make(chan struct{}), Goal: int64(clients * b.N * 100)}
 	run := sourcetest.Start(b, src, out)
 	b.ReportAllocs()

@@ -27,7 +27,7 @@ func TestHTTPInflatesZlibAndRawBodiesUpToTheLimit(t *testing.T) {
 			return b.String()
 		}
 		var out sourcetest.Out
-		src, _ := kindtest.Running(t, "http", &out, "maxRequestBytes", "10000")
+		src, _ := kindtest.Running(t, builtIn.New, "http", &out, "maxRequestBytes", "10000")
 		good := request("hello")
 		for body, want := range map[string]int{good: 200, good[:len(good)-3]: 400, "": 400, "\xffnot deflate": 400, request(strings.Repeat("x", 1<<20)): 413} {
 			if status, text, err := ask(t.Context(), src, "POST", "/", body, "Content-Encoding: Deflate"); err != nil || status != want {

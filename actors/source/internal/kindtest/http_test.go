@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/channel"
-	"github.com/sluicehq/sluice/actors/source"
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -25,7 +25,7 @@ func client() *http.Client {
 }
 
 // ask sends one request to src; headers are "Name: value".
-func ask(ctx context.Context, src source.Source, method, path, body string, headers ...string) (status int, text string, err error) {
+func ask(ctx context.Context, src api.Source, method, path, body string, headers ...string) (status int, text string, err error) {
 	addr, err := kindtest.AddrOf(ctx, src)
 	if err != nil {
 		return 0, "", err
@@ -51,8 +51,8 @@ func ask(ctx context.Context, src source.Source, method, path, body string, head
 }
 
 func TestHTTP(t *testing.T) {
-	sourcetest.Run(t, sourcetest.Subject{Kind: "http", Place: func(*testing.T) sourcetest.Place {
-		return sourcetest.Place{Settings: kindtest.Settings(), Feed: func(ctx context.Context, src source.Source, first, n int) error {
+	sourcetest.Run(t, sourcetest.Subject{Kind: "http", New: builtIn.New, Place: func(*testing.T) sourcetest.Place {
+		return sourcetest.Place{Settings: kindtest.Settings(), Feed: func(ctx context.Context, src api.Source, first, n int) error {
 			for i := first; i < first+n; i += 25 {
 				var events []string
 				for k := i; k < min(i+25, first+n); k++ {
@@ -78,7 +78,7 @@ func TestHTTP(t *testing.T) {
 
 func TestHTTPAnswersAsFlumeDoes(t *testing.T) {
 	var out sourcetest.Out
-	src, env := kindtest.Running(t, "http", &out)
+	src, env := kindtest.Running(t, builtIn.New, "http", &out)
 	for _, c := range []struct {
 		method, body, header string
 		status               int
@@ -129,7 +129,7 @@ func TestHTTPWithFlumesDefectsKeepsTheRequestsCharacterSet(t *testing.T) {
 	var out sourcetest.Out
 	env := sourcetest.Env(t)
 	env.Compat = true
-	src := sourcetest.New(t, "http", kindtest.Settings(), env)
+	src := sourcetest.New(t, builtIn.New, "http", kindtest.Settings(), env)
 	sourcetest.Start(t, src, &out)
 	for _, c := range []struct{ body, header, want string }{
 		{`[{"body":"ü"}]`, "Content-Type: text/plain", "Ã¼"},
@@ -148,7 +148,7 @@ func TestHTTPWithFlumesDefectsKeepsTheRequestsCharacterSet(t *testing.T) {
 
 func TestHTTPBoundsARequest(t *testing.T) {
 	var out sourcetest.Out
-	src, _ := kindtest.Running(t, "http", &out, "maxRequestBytes", "1000")
+	src, _ := kindtest.Running(t, builtIn.New, "http", &out, "maxRequestBytes", "1000")
 	big := `[{"body":"` + strings.Repeat("x", 2000) + `"}]`
 	small := `[{"body":"small"}]`
 	for _, c := range []struct {
@@ -186,7 +186,7 @@ func TestHTTPBoundsARequest(t *testing.T) {
 func TestHTTPAnswers503WhileTheChannelIsFull(t *testing.T) {
 	var out sourcetest.Out
 	out.SetFull(true)
-	src, _ := kindtest.Running(t, "http", &out)
+	src, _ := kindtest.Running(t, builtIn.New, "http", &out)
 	if status, _, err := ask(t.Context(), src, "POST", "/", `[{"body":"x"}]`); status != 503 {
 		t.Fatalf("full: got %d, %v", status, err)
 	}
@@ -209,7 +209,7 @@ func (*tooLarge) Store(_ context.Context, batch *record.Slab) error {
 
 // A client that is told 503 would send the same again for ever.
 func TestHTTPAnswers413WhenARequestNeverFitsTheChannel(t *testing.T) {
-	src := sourcetest.New(t, "http", kindtest.Settings(), sourcetest.Env(t))
+	src := sourcetest.New(t, builtIn.New, "http", kindtest.Settings(), sourcetest.Env(t))
 	sourcetest.Start(t, src, new(tooLarge))
 	if status, text, err := ask(t.Context(), src, "POST", "/", `[{},{}]`); status != 413 || !strings.Contains(text, "c1") {
 		t.Fatalf("got %d %q, %v", status, text, err)
@@ -218,7 +218,7 @@ func TestHTTPAnswers413WhenARequestNeverFitsTheChannel(t *testing.T) {
 
 func TestBlobHandlerMakesOneRecordOfARequest(t *testing.T) {
 	var out sourcetest.Out
-	src, _ := kindtest.Running(t, "http", &out, "handler", "org.apache.flume.source.http.BLOBHandler",
+	src, _ := kindtest.Running(t, builtIn.New, "http", &out, "handler", "org.apache.flume.source.http.BLOBHandler",
 		"handler.mandatoryParameters", "basepath, filename", "handler.maxBlobLength", "100")
 	if status, _, _ := ask(t.Context(), src, "POST", "/?basepath=/a", "x"); status != 500 {
 		t.Errorf("a parameter is missing: got %d", status)
@@ -238,7 +238,7 @@ func TestBlobHandlerMakesOneRecordOfARequest(t *testing.T) {
 func TestListenersSpeakTLS(t *testing.T) {
 	keys := kindtest.PEMFile(t)
 	var out sourcetest.Out
-	src, _ := kindtest.Running(t, "http", &out, "ssl", "true", "keystore", keys)
+	src, _ := kindtest.Running(t, builtIn.New, "http", &out, "ssl", "true", "keystore", keys)
 	addr, err := kindtest.AddrOf(t.Context(), src)
 	if err != nil {
 		t.Fatal(err)
@@ -247,7 +247,7 @@ func TestListenersSpeakTLS(t *testing.T) {
 		t.Errorf("https: got %d, %v", status, err)
 	}
 
-	src, _ = kindtest.Running(t, "syslogtcp", &out, "ssl", "TRUE", "keystore", keys, "exclude-protocols", "SSLv3 TLSv1.3")
+	src, _ = kindtest.Running(t, builtIn.New, "syslogtcp", &out, "ssl", "TRUE", "keystore", keys, "exclude-protocols", "SSLv3 TLSv1.3")
 	if addr, err = kindtest.AddrOf(t.Context(), src); err != nil {
 		t.Fatal(err)
 	}

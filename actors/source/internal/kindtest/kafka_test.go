@@ -19,6 +19,7 @@ import (
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/internal/channeltest"
 	"github.com/sluicehq/sluice/actors/source"
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 	"github.com/sluicehq/sluice/internal/testing/tier"
@@ -127,9 +128,9 @@ func (c *cluster) committed() int64 {
 
 func TestKafkaKeepsThePromisesOfASource(t *testing.T) {
 	tier.Medium(t)
-	sourcetest.Run(t, sourcetest.Subject{Kind: "kafka", Replays: true, Place: func(t *testing.T) sourcetest.Place {
+	sourcetest.Run(t, sourcetest.Subject{Kind: "kafka", New: builtIn.New, Replays: true, Place: func(t *testing.T) sourcetest.Place {
 		c := newCluster(t, 1)
-		return sourcetest.Place{Settings: c.settings(), Feed: func(_ context.Context, _ source.Source, first, n int) error {
+		return sourcetest.Place{Settings: c.settings(), Feed: func(_ context.Context, _ api.Source, first, n int) error {
 			c.fill(0, first, n)
 			return nil
 		}}
@@ -141,7 +142,7 @@ func TestAKafkaRecordBecomesAnEventWithFlumesHeaders(t *testing.T) {
 	c.produce(&kgo.Record{Key: []byte("k"), Value: []byte("v"), Timestamp: time.UnixMilli(1000), Headers: []kgo.RecordHeader{{Key: "kafka-h", Value: []byte("x")}}},
 		&kgo.Record{Value: nil, Timestamp: time.UnixMilli(2000)})
 	out := &sourcetest.Out{}
-	src := sourcetest.New(t, "kafka", c.settings("header.h", "kafka-h"), sourcetest.Env(t))
+	src := sourcetest.New(t, builtIn.New, "kafka", c.settings("header.h", "kafka-h"), sourcetest.Env(t))
 	run := sourcetest.Start(t, src, out)
 	got := out.WaitRecords(t, 2)
 	run.Stop()
@@ -159,7 +160,7 @@ func TestAKafkaValueMayBeAFlumeEvent(t *testing.T) {
 	c := newCluster(t, 1)
 	c.produce(&kgo.Record{Value: []byte{2, 10, 't', 'o', 'p', 'i', 'c', 2, 'z', 0, 4, 'h', 'i'}}, &kgo.Record{Value: []byte("no event")})
 	env, out := sourcetest.Env(t), &sourcetest.Out{}
-	run := sourcetest.Start(t, sourcetest.New(t, "kafka", c.settings("useFlumeEventFormat", "true"), env), out)
+	run := sourcetest.Start(t, sourcetest.New(t, builtIn.New, "kafka", c.settings("useFlumeEventFormat", "true"), env), out)
 	got := out.WaitRecords(t, 2)
 	run.Stop()
 	if got[0].Body != "hi" || got[0].Headers["topic"] != "z" {
@@ -175,7 +176,7 @@ func TestOffsetsAreCommittedToTheGroupWhenSettled(t *testing.T) {
 	c := newCluster(t, 1)
 	c.fill(0, 0, 25)
 	out := &sourcetest.Out{}
-	src := sourcetest.New(t, "kafka", c.settings(), sourcetest.Env(t))
+	src := sourcetest.New(t, builtIn.New, "kafka", c.settings(), sourcetest.Env(t))
 	run := sourcetest.Start(t, src, out)
 	out.WaitRecords(t, 25)
 	if at := c.committed(); at > 0 {
@@ -194,14 +195,14 @@ func TestARestartGoesOnAtTheCheckpointWhenTheGroupIsBehind(t *testing.T) {
 	c := newCluster(t, 1)
 	c.fill(0, 0, 30)
 	env, out := sourcetest.Env(t), &sourcetest.Out{}
-	run := sourcetest.Start(t, sourcetest.New(t, "kafka", c.settings(), env), out)
+	run := sourcetest.Start(t, sourcetest.New(t, builtIn.New, "kafka", c.settings(), env), out)
 	out.WaitRecords(t, 30)
 	run.Stop() // nothing was settled, so nothing is committed
 	batches := out.Batches()
 	env.Checkpoints = out.Checkpoints(len(batches) - 1)
 	left := len(batches[len(batches)-1].Records)
 	again := &sourcetest.Out{}
-	run = sourcetest.Start(t, sourcetest.New(t, "kafka", c.settings(), env), again)
+	run = sourcetest.Start(t, sourcetest.New(t, builtIn.New, "kafka", c.settings(), env), again)
 	got := again.WaitRecords(t, left)
 	run.Stop()
 	if len(got) != left || got[0].Body != sourcetest.Line(30-left) {
@@ -214,7 +215,7 @@ func TestAGroupThatWasMovedHoldsAgainstTheCheckpoint(t *testing.T) {
 	c := newCluster(t, 1)
 	c.fill(0, 0, 20)
 	env, out := sourcetest.Env(t), &sourcetest.Out{}
-	src := sourcetest.New(t, "kafka", c.settings(), env)
+	src := sourcetest.New(t, builtIn.New, "kafka", c.settings(), env)
 	run := sourcetest.Start(t, src, out)
 	out.WaitRecords(t, 20)
 	out.Settle(src, -1)
@@ -226,7 +227,7 @@ func TestAGroupThatWasMovedHoldsAgainstTheCheckpoint(t *testing.T) {
 		return kadm.NewClient(cl).CommitAllOffsets(context.Background(), "flume", offsets)
 	})
 	again := &sourcetest.Out{}
-	run = sourcetest.Start(t, sourcetest.New(t, "kafka", c.settings(), env), again)
+	run = sourcetest.Start(t, sourcetest.New(t, builtIn.New, "kafka", c.settings(), env), again)
 	got := again.WaitRecords(t, 15)
 	run.Stop()
 	if got[0].Body != sourcetest.Line(5) {
@@ -247,6 +248,7 @@ func TestWhatAGroupIsMovedBackToReachesTheChannelAgain(t *testing.T) {
 	read := func(count int) []string {
 		t.Helper()
 		ref, err := source.Spawn(n.Root(), &source.Spec{
+			Kinds: builtIn,
 			Agent: "a1", Name: "r1", Settings: topologies.SettingsOf(kinds.Source, "kafka", c.settings()), Channels: []channel.Ref{to},
 			Dir: filepath.Join(n.Dir, "r1"), Store: n.Store, Tree: n.Tree, Log: n.Log,
 		})
@@ -283,7 +285,7 @@ func TestKafkaSourceTakesOldNamesAndPatterns(t *testing.T) {
 	} {
 		s["kafka.bootstrap.servers"], s["kafka.consumer.auto.offset.reset"] = c.servers, "earliest"
 		out := &sourcetest.Out{}
-		run := sourcetest.Start(t, sourcetest.New(t, "kafka", s, sourcetest.Env(t)), out)
+		run := sourcetest.Start(t, sourcetest.New(t, builtIn.New, "kafka", s, sourcetest.Env(t)), out)
 		out.WaitRecords(t, 4)
 		run.Stop()
 		if out.Len() != 4 {
@@ -300,7 +302,7 @@ func TestAKafkaSourceThatCannotBeIsToldWhy(t *testing.T) {
 		{"kafka.bootstrap.servers": "localhost:1", "kafka.topics.regex": "("},
 		{"kafka.bootstrap.servers": "localhost:1", "kafka.topics": "t", "kafka.consumer.isolation.level": "x"},
 	} {
-		if _, err := kindtest.NewSource("kafka", s, sourcetest.Env(t)); err == nil {
+		if _, err := kindtest.NewSource(builtIn.New, "kafka", s, sourcetest.Env(t)); err == nil {
 			t.Errorf("%v is taken", s)
 		} else {
 			t.Log(err)

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/source"
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -17,8 +17,8 @@ import (
 var FixedTime = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
 // NewSource makes a source that may be refused.
-func NewSource(kind string, settings map[string]string, env source.Env) (source.Source, error) {
-	return source.New(topologies.SettingsOf(kinds.Source, kind, settings).WithCompat(env.Compat), env)
+func NewSource(factory api.Factory, kind string, settings map[string]string, env api.Env) (api.Source, error) {
+	return factory(topologies.SettingsOf(kinds.Source, kind, settings).WithCompat(env.Compat), env)
 }
 
 // SetTime makes a file a number of days older than now is to the tests.

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 	"github.com/sluicehq/sluice/internal/load/freeport"
@@ -18,7 +17,7 @@ import (
 )
 
 func TestMultiportSyslogTCP(t *testing.T) {
-	sourcetest.Run(t, sourcetest.Subject{Kind: "multiport_syslogtcp", Place: func(*testing.T) sourcetest.Place {
+	sourcetest.Run(t, sourcetest.Subject{Kind: "multiport_syslogtcp", New: builtIn.New, Place: func(*testing.T) sourcetest.Place {
 		return sourcetest.Place{Settings: kindtest.Settings("ports", "0 0"), Feed: feedTCP(func(i int) string { return kindtest.Message(i) + "\n" })}
 	}})
 }
@@ -33,7 +32,7 @@ func TestEachPortHasItsCharacterSet(t *testing.T) {
 		ports = append(ports, strconv.Itoa(port))
 	}
 	var out sourcetest.Out
-	src, _ := kindtest.Running(t, "multiport_syslogtcp", &out, "ports", strings.Join(ports, " "), "portHeader", "port", "charset.port."+ports[1], "ISO-8859-1")
+	src, _ := kindtest.Running(t, builtIn.New, "multiport_syslogtcp", &out, "ports", strings.Join(ports, " "), "portHeader", "port", "charset.port."+ports[1], "ISO-8859-1")
 	if _, err := kindtest.AddrOf(t.Context(), src); err != nil {
 		t.Fatal(err)
 	}
@@ -56,7 +55,7 @@ func TestEachPortHasItsCharacterSet(t *testing.T) {
 func TestBodiesStayInTheirCharacterSetWithFlumesDefects(t *testing.T) {
 	env := sourcetest.Env(t)
 	env.Compat = true
-	src := sourcetest.New(t, "multiport_syslogtcp", kindtest.Settings("ports", "0", "charset.default", "ISO-8859-1"), env)
+	src := sourcetest.New(t, builtIn.New, "multiport_syslogtcp", kindtest.Settings("ports", "0", "charset.default", "ISO-8859-1"), env)
 	var out sourcetest.Out
 	sourcetest.Start(t, src, &out)
 	fmt.Fprintln(kindtest.Dial(t, src), "<13>Nov 22 12:00:00 web01 \xfc")
@@ -74,11 +73,11 @@ func TestAPortThatIsTakenHoldsUpNoOther(t *testing.T) {
 	defer taken.Close()
 	_, port, _ := net.SplitHostPort(taken.Addr().String())
 	var out sourcetest.Out
-	src, env := kindtest.Running(t, "multiport_syslogtcp", &out, "ports", port+" 0")
+	src, env := kindtest.Running(t, builtIn.New, "multiport_syslogtcp", &out, "ports", port+" 0")
 	fmt.Fprintln(kindtest.Dial(t, src), "<13>Nov 22 12:00:00 web01 one")
 	out.WaitRecords(t, 1)
 
-	alone := sourcetest.New(t, "multiport_syslogtcp", kindtest.Settings("ports", port), env)
+	alone := sourcetest.New(t, builtIn.New, "multiport_syslogtcp", kindtest.Settings("ports", port), env)
 	if err := sourcetest.Start(t, alone, &out).Wait(); err == nil || !strings.Contains(err.Error(), port) {
 		t.Errorf("a source with no port but this ended with %v, want an error that names it", err)
 	}
@@ -104,7 +103,7 @@ func TestAPortThatIsTakenHoldsUpNoOther(t *testing.T) {
 
 func TestPortsThatCannotBeListenedOnAreNamed(t *testing.T) {
 	for ports, want := range map[string]string{"": "ports", "5140 5140": "5140", "x": `"x"`, "70000": "70000"} {
-		_, err := source.New(topologies.SettingsOf(kinds.Source, "multiport_syslogtcp", kindtest.Settings("ports", ports)), sourcetest.Env(t))
+		_, err := builtIn.New(topologies.SettingsOf(kinds.Source, "multiport_syslogtcp", kindtest.Settings("ports", ports)), sourcetest.Env(t))
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", ports, err)
 		}

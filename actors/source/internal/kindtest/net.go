@@ -15,19 +15,19 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/source"
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 )
 
 // AddrOf waits until src listens and says where.
-func AddrOf(ctx context.Context, src source.Source) (net.Addr, error) {
+func AddrOf(ctx context.Context, src api.Source) (net.Addr, error) {
 	return src.(interface {
 		Addr(context.Context) (net.Addr, error)
 	}).Addr(ctx)
 }
 
 // Connect connects to src by tcp or udp.
-func Connect(ctx context.Context, network string, src source.Source) (net.Conn, error) {
+func Connect(ctx context.Context, network string, src api.Source) (net.Conn, error) {
 	addr, err := AddrOf(ctx, src)
 	if err != nil {
 		return nil, fmt.Errorf("the source does not listen: %w", err)
@@ -36,7 +36,7 @@ func Connect(ctx context.Context, network string, src source.Source) (net.Conn, 
 }
 
 // Dial connects to src until the test ends.
-func Dial(t testing.TB, src source.Source) net.Conn {
+func Dial(t testing.TB, src api.Source) net.Conn {
 	t.Helper()
 	conn, err := Connect(t.Context(), "tcp", src)
 	if err != nil {
@@ -57,16 +57,16 @@ func Settings(kv ...string) map[string]string {
 }
 
 // Running is a source of kind that runs into out until the test ends.
-func Running(t *testing.T, kind string, out *sourcetest.Out, kv ...string) (source.Source, source.Env) {
+func Running(t *testing.T, factory api.Factory, kind string, out *sourcetest.Out, kv ...string) (api.Source, api.Env) {
 	env := sourcetest.Env(t)
-	src := sourcetest.New(t, kind, Settings(kv...), env)
+	src := sourcetest.New(t, factory, kind, Settings(kv...), env)
 	sourcetest.Start(t, src, out)
 	return src, env
 }
 
 // FeedUDP is a Feed that sends each record as a datagram.
-func FeedUDP(format func(i int) string) func(context.Context, source.Source, int, int) error {
-	return func(ctx context.Context, src source.Source, first, n int) error {
+func FeedUDP(format func(i int) string) func(context.Context, api.Source, int, int) error {
+	return func(ctx context.Context, src api.Source, first, n int) error {
 		conn, err := Connect(ctx, "udp", src)
 		if err != nil {
 			return err

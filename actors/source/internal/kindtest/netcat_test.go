@@ -9,14 +9,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicehq/sluice/actors/source"
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 )
 
 func TestNetcat(t *testing.T) {
-	sourcetest.Run(t, sourcetest.Subject{Kind: "netcat", Place: func(*testing.T) sourcetest.Place {
-		return sourcetest.Place{Settings: kindtest.Settings(), Feed: func(ctx context.Context, src source.Source, first, n int) error {
+	sourcetest.Run(t, sourcetest.Subject{Kind: "netcat", New: builtIn.New, Place: func(*testing.T) sourcetest.Place {
+		return sourcetest.Place{Settings: kindtest.Settings(), Feed: func(ctx context.Context, src api.Source, first, n int) error {
 			for ctx.Err() == nil && n > 0 {
 				done, err := sendLines(ctx, src, first, min(n, 50))
 				if err != nil {
@@ -31,7 +31,7 @@ func TestNetcat(t *testing.T) {
 
 // sendLines sends n lines and counts how many, from the first, were answered
 // with OK.
-func sendLines(ctx context.Context, src source.Source, first, n int) (stored int, err error) {
+func sendLines(ctx context.Context, src api.Source, first, n int) (stored int, err error) {
 	addr, err := kindtest.AddrOf(ctx, src)
 	if err != nil {
 		return 0, err
@@ -65,7 +65,7 @@ func sendLines(ctx context.Context, src source.Source, first, n int) (stored int
 
 func TestNetcatKeepsCarriageReturnsAndRefusesAnUnfinishedLine(t *testing.T) {
 	var out sourcetest.Out
-	src, _ := kindtest.Running(t, "netcat", &out)
+	src, _ := kindtest.Running(t, builtIn.New, "netcat", &out)
 	conn := kindtest.Dial(t, src)
 	fmt.Fprint(conn, "one\r\n\ntwo\nunfinished")
 	conn.(*net.TCPConn).CloseWrite()
@@ -83,7 +83,7 @@ func TestNetcatKeepsCarriageReturnsAndRefusesAnUnfinishedLine(t *testing.T) {
 
 func TestNetcatKeepsALongLineAndWithoutAnswersAnUnfinishedOne(t *testing.T) {
 	var out sourcetest.Out
-	src, _ := kindtest.Running(t, "netcat", &out, "ack-every-event", "false")
+	src, _ := kindtest.Running(t, builtIn.New, "netcat", &out, "ack-every-event", "false")
 	conn := kindtest.Dial(t, src)
 	want := []string{strings.Repeat("x", 1<<20), "short", "unfinished"}
 	if _, err := fmt.Fprint(conn, strings.Join(want, "\n")); err != nil {
@@ -106,7 +106,7 @@ func TestNetcatReadsTheSettingsEncoding(t *testing.T) {
 	} {
 		want := map[string]string{"utf-8": "grüße €", "iso-8859-1": "grüße", "UTF-16BE": "grü😀", "UTF-16LE": "grü😀", "UTF-16": "grü"}[encoding]
 		var out sourcetest.Out
-		src, _ := kindtest.Running(t, "netcat", &out, "encoding", encoding)
+		src, _ := kindtest.Running(t, builtIn.New, "netcat", &out, "encoding", encoding)
 		conn := kindtest.Dial(t, src)
 		for i := range len(sent) { // bytes come one by one
 			if _, err := conn.Write([]byte{sent[i]}); err != nil {
@@ -123,7 +123,7 @@ func TestNetcatEndsAConnectionWhoseLineIsTooLong(t *testing.T) {
 	for _, ack := range []string{"true", "false"} {
 		for _, end := range []string{"", "\n"} {
 			var out sourcetest.Out
-			src, env := kindtest.Running(t, "netcat", &out, "max-line-length", "10", "ack-every-event", ack)
+			src, env := kindtest.Running(t, builtIn.New, "netcat", &out, "max-line-length", "10", "ack-every-event", ack)
 			conn := kindtest.Dial(t, src)
 			fmt.Fprint(conn, "123456789\nüüüüüüüüü\n1234567890"+end)
 			var answers []string
@@ -147,7 +147,7 @@ func TestNetcatEndsAConnectionWhoseLineIsTooLong(t *testing.T) {
 func TestNetcatAnswersFailedWhileTheChannelIsFull(t *testing.T) {
 	var out sourcetest.Out
 	out.SetFull(true)
-	src, _ := kindtest.Running(t, "netcat", &out)
+	src, _ := kindtest.Running(t, builtIn.New, "netcat", &out)
 	conn := kindtest.Dial(t, src)
 	answers := bufio.NewReader(conn)
 	fmt.Fprint(conn, "lost\n")
@@ -171,7 +171,7 @@ func TestATakenPortIsAnErrorOfRun(t *testing.T) {
 	}
 	defer taken.Close()
 	port := fmt.Sprint(taken.Addr().(*net.TCPAddr).Port)
-	src := sourcetest.New(t, "netcat", kindtest.Settings("port", port), sourcetest.Env(t))
+	src := sourcetest.New(t, builtIn.New, "netcat", kindtest.Settings("port", port), sourcetest.Env(t))
 	if err := sourcetest.Start(t, src, new(sourcetest.Out)).Wait(); err == nil || !strings.Contains(err.Error(), port) {
 		t.Fatalf("got %v, want an error that names the port", err)
 	}

@@ -12,14 +12,14 @@ import (
 )
 
 func TestNetcatUDP(t *testing.T) {
-	sourcetest.Run(t, sourcetest.Subject{Kind: "netcatudp", Unordered: true, Place: func(*testing.T) sourcetest.Place {
+	sourcetest.Run(t, sourcetest.Subject{Kind: "netcatudp", New: builtIn.New, Unordered: true, Place: func(*testing.T) sourcetest.Place {
 		return sourcetest.Place{Settings: kindtest.Settings(), Feed: kindtest.FeedUDP(sourcetest.Line)}
 	}})
 }
 
 func TestNetcatUDPTakesAWholeDatagram(t *testing.T) {
 	var out sourcetest.Out
-	src, env := kindtest.Running(t, "netcatudp", &out, "remoteAddressHeader", "from")
+	src, env := kindtest.Running(t, builtIn.New, "netcatudp", &out, "remoteAddressHeader", "from")
 	conn, err := kindtest.Connect(t.Context(), "udp", src)
 	if err != nil {
 		t.Fatal(err)
@@ -41,7 +41,7 @@ func TestWithFlumesDefectsNetcatUDPNamesTheSenderInTheHeaderNull(t *testing.T) {
 	var out sourcetest.Out
 	env := sourcetest.Env(t)
 	env.Compat = true
-	src := sourcetest.New(t, "netcatudp", kindtest.Settings(), env)
+	src := sourcetest.New(t, builtIn.New, "netcatudp", kindtest.Settings(), env)
 	sourcetest.Start(t, src, &out)
 	conn, err := kindtest.Connect(t.Context(), "udp", src)
 	if err != nil {
@@ -61,7 +61,7 @@ func TestATrickleOfDatagramsOutlastsAFullChannel(t *testing.T) {
 	tier.Medium(t)
 	var out sourcetest.Out
 	out.SetFull(true)
-	src, env := kindtest.Running(t, "netcatudp", &out)
+	src, env := kindtest.Running(t, builtIn.New, "netcatudp", &out)
 	conn, err := kindtest.Connect(t.Context(), "udp", src)
 	if err != nil {
 		t.Fatal(err)

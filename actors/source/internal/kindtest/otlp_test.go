@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
@@ -28,7 +27,7 @@ func logs(bodies ...string) string {
 }
 
 // send returns the status, Retry-After and body of the response. target is "METHOD SCHEME PATH".
-func send(ctx context.Context, src source.Source, target, body string, headers ...string) (string, error) {
+func send(ctx context.Context, src api.Source, target, body string, headers ...string) (string, error) {
 	addr, err := kindtest.AddrOf(ctx, src)
 	if err != nil {
 		return "", err
@@ -54,8 +53,8 @@ func send(ctx context.Context, src source.Source, target, body string, headers .
 const post = "POST http /v1/logs"
 
 func TestOTLPKeepsWhatEverySourcePromises(t *testing.T) {
-	sourcetest.Run(t, sourcetest.Subject{Kind: "otlp", Place: func(*testing.T) sourcetest.Place {
-		return sourcetest.Place{Settings: map[string]string{"port": "0"}, Feed: func(ctx context.Context, src source.Source, first, n int) error {
+	sourcetest.Run(t, sourcetest.Subject{Kind: "otlp", New: builtIn.New, Place: func(*testing.T) sourcetest.Place {
+		return sourcetest.Place{Settings: map[string]string{"port": "0"}, Feed: func(ctx context.Context, src api.Source, first, n int) error {
 			var bodies []string
 			for i := range n {
 				bodies = append(bodies, sourcetest.Line(first+i))
@@ -90,7 +89,7 @@ func zipped(text string) string {
 
 func TestOTLPAnswersAsTheProtocolSays(t *testing.T) {
 	out := new(smallChannel)
-	src := sourcetest.New(t, "otlp", map[string]string{"port": "0", "maxRequestBytes": "1000", "token": "t0ken", "ssl": "true", "keystore": kindtest.PEMFile(t)}, sourcetest.Env(t))
+	src := sourcetest.New(t, builtIn.New, "otlp", map[string]string{"port": "0", "maxRequestBytes": "1000", "token": "t0ken", "ssl": "true", "keystore": kindtest.PEMFile(t)}, sourcetest.Env(t))
 	sourcetest.Start(t, src, out)
 	const post, gz, protobuf = "POST https /v1/logs", "Content-Encoding: gzip", "Content-Type: application/x-protobuf"
 	for _, c := range []struct {
@@ -127,7 +126,7 @@ func TestOTLPAnswersAsTheProtocolSays(t *testing.T) {
 
 func TestOTLPBoundsTheCopiesOfAResource(t *testing.T) {
 	out := new(sourcetest.Out)
-	src, _ := kindtest.Running(t, "otlp", out)
+	src, _ := kindtest.Running(t, builtIn.New, "otlp", out)
 	body := fmt.Sprintf(`{"resourceLogs":[{"resource":{"attributes":[{"key":%q}]},"scopeLogs":[{"logRecords":[%s{}]}]}]}`, strings.Repeat("k", 100_000), strings.Repeat("{},", 2000))
 	if got, err := send(t.Context(), src, post, body); !strings.HasPrefix(got, "413") || out.Len() > 0 {
 		t.Errorf("got %q, %v and %d events", got, err, out.Len())
@@ -136,7 +135,7 @@ func TestOTLPBoundsTheCopiesOfAResource(t *testing.T) {
 
 func TestOTLPRefusesATokenThatWasNotFilledIn(t *testing.T) {
 	for _, token := range []string{"", "${env:TOKEN}"} {
-		if _, err := kindtest.NewSource("otlp", map[string]string{"token": token}, sourcetest.Env(t)); err == nil || !strings.Contains(err.Error(), "not set") {
+		if _, err := kindtest.NewSource(builtIn.New, "otlp", map[string]string{"token": token}, sourcetest.Env(t)); err == nil || !strings.Contains(err.Error(), "not set") {
 			t.Errorf("%q: got %v", token, err)
 		}
 	}

@@ -6,13 +6,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicehq/sluice/actors/source"
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 )
 
 func TestSeqKeepsWhatEverySourcePromises(t *testing.T) {
 	sourcetest.Run(t, sourcetest.Subject{
-		Kind:    "seq",
+		Kind: "seq", New: builtIn.New,
 		Replays: true,
 		Place: func(*testing.T) sourcetest.Place {
 			return sourcetest.Place{
@@ -25,7 +25,7 @@ func TestSeqKeepsWhatEverySourcePromises(t *testing.T) {
 
 func TestSeqStopsAfterTotalEventsWithAShorterLastBatch(t *testing.T) {
 	out := new(sourcetest.Out)
-	src := sourcetest.New(t, "seq", map[string]string{"batchSize": "4", "totalEvents": "10"}, sourcetest.Env(t))
+	src := sourcetest.New(t, builtIn.New, "seq", map[string]string{"batchSize": "4", "totalEvents": "10"}, sourcetest.Env(t))
 	if err := sourcetest.Start(t, src, out).Wait(); err != nil {
 		t.Fatal(err)
 	}
@@ -45,9 +45,9 @@ func TestSeqStopsAfterTotalEventsWithAShorterLastBatch(t *testing.T) {
 func TestSeqBeginsAtZeroAgainWithFlumesDefects(t *testing.T) {
 	env := sourcetest.Env(t)
 	env.Compat = true
-	env.Checkpoints = map[string][]source.Checkpoint{"seq": {{Stream: "seq", Pos: 7}}}
+	env.Checkpoints = map[string][]api.Checkpoint{"seq": {{Stream: "seq", Pos: 7}}}
 	out := new(sourcetest.Out)
-	src := sourcetest.New(t, "seq", map[string]string{"totalEvents": "3"}, env)
+	src := sourcetest.New(t, builtIn.New, "seq", map[string]string{"totalEvents": "3"}, env)
 	sourcetest.Start(t, src, out).Wait()
 	if got := strings.Join(out.Bodies(), " "); got != "0 1 2" {
 		t.Errorf("got %s, want 0 1 2", got)

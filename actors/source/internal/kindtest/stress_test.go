@@ -18,7 +18,7 @@ func TestStressMakesRecordsOfTheSizeAskedFor(t *testing.T) {
 		{map[string]string{"maxSuccessfulEvents": "3", "size": "0", "maxEventsPerSecond": "100000"}, 3},
 	} {
 		out := new(sourcetest.Out)
-		src := sourcetest.New(t, "stress", c.settings, sourcetest.Env(t))
+		src := sourcetest.New(t, builtIn.New, "stress", c.settings, sourcetest.Env(t))
 		if err := sourcetest.Start(t, src, out).Wait(); err != nil {
 			t.Fatal(err)
 		}
@@ -36,7 +36,7 @@ func TestStressMakesRecordsOfTheSizeAskedFor(t *testing.T) {
 
 func TestStressKeepsWhatEverySourcePromises(t *testing.T) {
 	sourcetest.Run(t, sourcetest.Subject{
-		Kind: "stress",
+		Kind: "stress", New: builtIn.New,
 		Place: func(*testing.T) sourcetest.Place {
 			return sourcetest.Place{
 				Settings: map[string]string{"batchSize": "10", "maxTotalEvents": "520"},

@@ -19,7 +19,7 @@ func BenchmarkSyslogTCP(b *testing.B) {
 		lines++
 	}
 	const clients = 4
-	src := sourcetest.New(b, "syslogtcp", kindtest.Settings(), sourcetest.Env(b))
+	src := sourcetest.New(b, builtIn.New, "syslogtcp", kindtest.Settings(), sourcetest.Env(b))
 	out := &kindtest.Tally{Reached: make(chan struct{}), Goal: int64(clients * b.N * lines)}
 	run := sourcetest.Start(b, src, out)
 	b.ReportAllocs()

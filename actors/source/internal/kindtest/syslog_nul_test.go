@@ -24,7 +24,7 @@ func TestSyslogSplitsAtNULUnlessToldNotTo(t *testing.T) {
 		{"syslogtcp", []string{"splitAtNul", "false"}, []string{"a\x00" + head + "b"}},
 	} {
 		var out sourcetest.Out
-		src, _ := kindtest.Running(t, c.kind, &out, c.settings...)
+		src, _ := kindtest.Running(t, builtIn.New, c.kind, &out, c.settings...)
 		// The connection stays open: the NUL alone has to end the last message.
 		if _, err := io.WriteString(kindtest.Dial(t, src), sent); err != nil {
 			t.Fatal(err)

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicehq/sluice/actors/source"
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 )
@@ -15,8 +15,8 @@ import (
 // octets is text as a frame of RFC 6587.
 func octets(text string) string { return fmt.Sprintf("%d %s", len(text), text) }
 
-func feedTCP(format func(i int) string) func(context.Context, source.Source, int, int) error {
-	return func(ctx context.Context, src source.Source, first, n int) error {
+func feedTCP(format func(i int) string) func(context.Context, api.Source, int, int) error {
+	return func(ctx context.Context, src api.Source, first, n int) error {
 		conn, err := kindtest.Connect(ctx, "tcp", src)
 		if err != nil {
 			return err
@@ -37,7 +37,7 @@ func TestSyslogTCP(t *testing.T) {
 		"octets": func(i int) string { return octets(kindtest.Message(i)) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			sourcetest.Run(t, sourcetest.Subject{Kind: "syslogtcp", Place: func(*testing.T) sourcetest.Place {
+			sourcetest.Run(t, sourcetest.Subject{Kind: "syslogtcp", New: builtIn.New, Place: func(*testing.T) sourcetest.Place {
 				return sourcetest.Place{Settings: kindtest.Settings(), Feed: feedTCP(format)}
 			}})
 		})
@@ -52,7 +52,7 @@ func TestSyslogTCPDoesNotCareHowBytesArrive(t *testing.T) {
 		"<13>" + strings.Repeat("x", 70-4), strings.Repeat("x", 34), "12", "record 000004", "<13>not ended"}
 	for _, size := range []int{1, 7, len(sent)} {
 		var out sourcetest.Out
-		src, env := kindtest.Running(t, "syslogtcp", &out, "eventSize", "70")
+		src, env := kindtest.Running(t, builtIn.New, "syslogtcp", &out, "eventSize", "70")
 		conn := kindtest.Dial(t, src)
 		for i := 0; i < len(sent); i += size {
 			if _, err := conn.Write([]byte(sent[i:min(i+size, len(sent))])); err != nil {
@@ -74,7 +74,7 @@ func TestSyslogOverTCPKeepsLongMessagesAndTheNewlinesOfFrames(t *testing.T) {
 	long := strings.Repeat("x", 100_000)
 	for _, kind := range []string{"syslogtcp", "multiport_syslogtcp"} {
 		var out sourcetest.Out
-		src, _ := kindtest.Running(t, kind, &out, "ports", "0")
+		src, _ := kindtest.Running(t, builtIn.New, kind, &out, "ports", "0")
 		if _, err := fmt.Fprint(kindtest.Dial(t, src), kindtest.Message(1)+long+"\n"+octets(kindtest.Message(2)+"\n"+long)); err != nil {
 			t.Fatal(err)
 		}
@@ -87,7 +87,7 @@ func TestSyslogOverTCPKeepsLongMessagesAndTheNewlinesOfFrames(t *testing.T) {
 
 func TestSyslogTCPNamesItsSender(t *testing.T) {
 	var out sourcetest.Out
-	src, _ := kindtest.Running(t, "syslogtcp", &out, "clientIPHeader", "ip", "clientHostnameHeader", "name")
+	src, _ := kindtest.Running(t, builtIn.New, "syslogtcp", &out, "clientIPHeader", "ip", "clientHostnameHeader", "name")
 	fmt.Fprintln(kindtest.Dial(t, src), kindtest.Message(1))
 	h := out.WaitRecords(t, 1)[0].Headers
 	if h["ip"] != "127.0.0.1" || h["name"] == "" || h["Facility"] != "16" || h["Severity"] != "6" || h["priority"] != "134" {
@@ -98,7 +98,7 @@ func TestSyslogTCPNamesItsSender(t *testing.T) {
 // A lie about a frame's length costs what it covers and no memory.
 func TestSyslogTCPSurvivesLiesAboutLengths(t *testing.T) {
 	var out sourcetest.Out
-	src, _ := kindtest.Running(t, "syslogtcp", &out)
+	src, _ := kindtest.Running(t, builtIn.New, "syslogtcp", &out)
 	conn := kindtest.Dial(t, src)
 	fmt.Fprint(conn, "99999999 <13>huge\n0 <13>zero\n-5 <13>minus\n60000 "+kindtest.Message(1))
 	conn.Close()
@@ -115,7 +115,7 @@ func TestWithFlumesDefectsSyslogTCPDropsWhileTheChannelIsFull(t *testing.T) {
 	var out sourcetest.Out
 	env := sourcetest.Env(t)
 	env.Compat = true
-	src := sourcetest.New(t, "syslogtcp", kindtest.Settings(), env)
+	src := sourcetest.New(t, builtIn.New, "syslogtcp", kindtest.Settings(), env)
 	sourcetest.Start(t, src, &out)
 	out.SetFull(true)
 	conn := kindtest.Dial(t, src)

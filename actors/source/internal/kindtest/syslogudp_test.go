@@ -11,14 +11,14 @@ import (
 )
 
 func TestSyslogUDP(t *testing.T) {
-	sourcetest.Run(t, sourcetest.Subject{Kind: "syslogudp", Unordered: true, Place: func(*testing.T) sourcetest.Place {
+	sourcetest.Run(t, sourcetest.Subject{Kind: "syslogudp", New: builtIn.New, Unordered: true, Place: func(*testing.T) sourcetest.Place {
 		return sourcetest.Place{Settings: kindtest.Settings(), Feed: kindtest.FeedUDP(kindtest.Message)}
 	}})
 }
 
 func TestSyslogUDPKeepsEveryLineOfADatagram(t *testing.T) {
 	var out sourcetest.Out
-	src, env := kindtest.Running(t, "syslogudp", &out, "clientIPHeader", "ip")
+	src, env := kindtest.Running(t, builtIn.New, "syslogudp", &out, "clientIPHeader", "ip")
 	conn, err := kindtest.Connect(t.Context(), "udp", src)
 	if err != nil {
 		t.Fatal(err)

@@ -52,7 +52,7 @@ func TestAThriftClientCannotActAsAnotherPrincipal(t *testing.T) {
 	check(err)
 	check(os.WriteFile(path, encoded, 0o600))
 	t.Setenv("KRB5_CONFIG", os.DevNull)
-	src, _ := kindtest.Running(t, "thrift", new(sourcetest.Out), "kerberos", "true", "agent-principal", "flume/localhost@R", "agent-keytab", path)
+	src, _ := kindtest.Running(t, builtIn.New, "thrift", new(sourcetest.Out), "kerberos", "true", "agent-principal", "flume/localhost@R", "agent-keytab", path)
 
 	alice, _ := types.ParseSPNString("alice")
 	service, _ := types.ParseSPNString("flume/localhost")

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/source"
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 	"github.com/sluicehq/sluice/internal/flumerpc/thriftrpc"
@@ -31,8 +31,8 @@ func thriftCall(client *thriftrpc.Client, bodies ...string) (thriftrpc.Status, e
 }
 
 func TestThrift(t *testing.T) {
-	sourcetest.Run(t, sourcetest.Subject{Kind: "thrift", Place: func(*testing.T) sourcetest.Place {
-		return sourcetest.Place{Settings: kindtest.Settings(), Feed: func(ctx context.Context, src source.Source, first, n int) error {
+	sourcetest.Run(t, sourcetest.Subject{Kind: "thrift", New: builtIn.New, Place: func(*testing.T) sourcetest.Place {
+		return sourcetest.Place{Settings: kindtest.Settings(), Feed: func(ctx context.Context, src api.Source, first, n int) error {
 			conn, err := kindtest.Connect(ctx, "tcp", src)
 			if err != nil {
 				return err
@@ -51,7 +51,7 @@ func TestThrift(t *testing.T) {
 // Whatever protocol the file says: Flume refuses half of its clients with that.
 func TestThriftClientsOfBothProtocolsAreUnderstood(t *testing.T) {
 	var out sourcetest.Out
-	src, _ := kindtest.Running(t, "thrift", &out)
+	src, _ := kindtest.Running(t, builtIn.New, "thrift", &out)
 	for i, compact := range []bool{true, false} {
 		client := thriftrpc.NewClient(kindtest.Dial(t, src), compact)
 		for range 2 {
@@ -80,7 +80,7 @@ func TestAThriftCallWithOneEvent(t *testing.T) {
 		{"more events than there are", "\x80\x01\x00\x01" + text("appendBatch") + "\x00\x00\x00\x07\x0f\x00\x01\x0c\x7f\xff\xff\xff" + void, ""},
 	} {
 		var out sourcetest.Out
-		src, env := kindtest.Running(t, "thrift", &out)
+		src, env := kindtest.Running(t, builtIn.New, "thrift", &out)
 		conn := kindtest.Dial(t, src)
 		if _, err := io.WriteString(conn, text(c.call)); err != nil {
 			t.Fatal(err)
@@ -108,7 +108,7 @@ func TestAThriftCallWithOneEvent(t *testing.T) {
 
 func TestWhatIsNoThriftIsCutOff(t *testing.T) {
 	var out sourcetest.Out
-	src, _ := kindtest.Running(t, "thrift", &out)
+	src, _ := kindtest.Running(t, builtIn.New, "thrift", &out)
 	conn := kindtest.Dial(t, src)
 	io.WriteString(conn, "GET / HTTP/1.1\r\n\r\n")
 	if b, err := io.ReadAll(conn); err == nil && len(b) > 0 {
@@ -117,7 +117,7 @@ func TestWhatIsNoThriftIsCutOff(t *testing.T) {
 }
 
 func TestThriftWithKerberosNeedsAPrincipal(t *testing.T) {
-	_, err := source.New(topologies.SettingsOf(kinds.Source, "thrift", kindtest.Settings("kerberos", "true")), sourcetest.Env(t))
+	_, err := builtIn.New(topologies.SettingsOf(kinds.Source, "thrift", kindtest.Settings("kerberos", "true")), sourcetest.Env(t))
 	if err == nil || !strings.Contains(err.Error(), "agent-principal") {
 		t.Error(err)
 	}

@@ -6,8 +6,9 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/sluicehq/sluice/actors/source"
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
+	"github.com/sluicehq/sluice/actors/source/internal/spooldir"
 )
 
 func BenchmarkSpooldir(b *testing.B) {
@@ -18,8 +19,8 @@ func BenchmarkSpooldir(b *testing.B) {
 	batches := 0
 	b.ResetTimer() // the file is written
 	for range b.N {
-		env := source.Env{Log: slog.New(slog.DiscardHandler), Dir: b.TempDir(), Counters: new(source.Counters)}
-		src, err := kindtest.NewSource("spooldir", map[string]string{"spoolDir": dir, "batchSize": "1000"}, env)
+		env := api.Env{Log: slog.New(slog.DiscardHandler), Dir: b.TempDir(), Counters: new(api.Counters)}
+		src, err := kindtest.NewSource(spooldir.New, "spooldir", map[string]string{"spoolDir": dir, "batchSize": "1000"}, env)
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/source/internal/filetest"
+	"github.com/sluicehq/sluice/actors/source/internal/spooldir"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 	"github.com/sluicehq/sluice/internal/pipeline/rewind"
 )
@@ -16,7 +17,7 @@ func TestARewindReadsCompletedAndPartlyReadFilesAgain(t *testing.T) {
 		sp.start(false).wants("1", "2", "3")
 		sp.kill(2)
 		sp.out.Settle(sp.src, 2)
-		filetest.Rewind(t, sourcetest.New(t, "spooldir", sp.settings, sp.env), sp.env.Checkpoints, rewind.Request{}, 4)
+		filetest.Rewind(t, sourcetest.New(t, spooldir.New, "spooldir", sp.settings, sp.env), sp.env.Checkpoints, rewind.Request{}, 4)
 		sp.start(false).wants("1", "2", "3")
 	}
 }

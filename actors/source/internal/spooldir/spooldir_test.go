@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/source"
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/source/internal/spooldir"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
@@ -24,8 +24,8 @@ type spool struct {
 	t        *testing.T
 	dir      string
 	settings map[string]string
-	env      source.Env
-	src      source.Source
+	env      api.Env
+	src      api.Source
 	out      *sourcetest.Out
 	run      *sourcetest.Running
 	settling func()
@@ -62,7 +62,7 @@ func (sp *spool) drop(name, text string) {
 func (sp *spool) start(settle bool) *spool {
 	sp.t.Helper()
 	sp.out = new(sourcetest.Out)
-	sp.src = sourcetest.New(sp.t, "spooldir", sp.settings, sp.env)
+	sp.src = sourcetest.New(sp.t, spooldir.New, "spooldir", sp.settings, sp.env)
 	sp.run = sourcetest.Start(sp.t, sp.src, sp.out)
 	if settle {
 		ctx, cancel := context.WithCancel(context.Background())
@@ -119,13 +119,13 @@ func (sp *spool) names(want ...string) {
 
 func TestSpooldirKeepsWhatEverySourcePromises(t *testing.T) {
 	sourcetest.Run(t, sourcetest.Subject{
-		Kind:    "spooldir",
+		Kind: "spooldir", New: spooldir.New,
 		Replays: true,
 		Place: func(t *testing.T) sourcetest.Place {
 			dir := t.TempDir()
 			return sourcetest.Place{
 				Settings: map[string]string{"spoolDir": dir, "batchSize": "10", "pollDelay": "10"},
-				Feed: func(_ context.Context, _ source.Source, first, n int) error {
+				Feed: func(_ context.Context, _ api.Source, first, n int) error {
 					var text strings.Builder
 					for i := first; i < first+n; i++ {
 						fmt.Fprintln(&text, sourcetest.Line(i))
@@ -414,7 +414,7 @@ func TestSpooldirSaysAtItsStartWhatItCannotUse(t *testing.T) {
 		"batchSize": "many", "deserializer.outputCharset": "no",
 	} {
 		sp := newSpool(t, key, value)
-		if _, err := kindtest.NewSource("spooldir", sp.settings, sp.env); err == nil || !strings.Contains(err.Error(), key[strings.LastIndex(key, ".")+1:]) {
+		if _, err := kindtest.NewSource(spooldir.New, "spooldir", sp.settings, sp.env); err == nil || !strings.Contains(err.Error(), key[strings.LastIndex(key, ".")+1:]) {
 			t.Errorf("%s = %q: got %v, want an error that names the property", key, value, err)
 		}
 	}
@@ -523,7 +523,7 @@ func TestSpooldirReadsOnForTheChannelThatLagsBehind(t *testing.T) {
 	sp.wants("one", "two", "three")
 	sp.kill(3)
 	for stream, at := range sp.env.Checkpoints {
-		sp.env.Checkpoints[stream] = []source.Checkpoint{{Stream: stream, Pos: 4, Data: at[0].Data}, at[0]}
+		sp.env.Checkpoints[stream] = []api.Checkpoint{{Stream: stream, Pos: 4, Data: at[0].Data}, at[0]}
 	}
 	sp.start(true)
 	sp.wants("two", "three")
@@ -537,7 +537,7 @@ func TestSpooldirReadsAFileOfWhichAChannelHasNothing(t *testing.T) {
 	sp.wants("one")
 	sp.kill(1)
 	for stream, at := range sp.env.Checkpoints {
-		sp.env.Checkpoints[stream] = []source.Checkpoint{{Stream: stream, Data: at[0].Data}}
+		sp.env.Checkpoints[stream] = []api.Checkpoint{{Stream: stream, Data: at[0].Data}}
 	}
 	sp.start(true)
 	sp.wants("one")

@@ -14,7 +14,7 @@ import (
 
 	"github.com/lib/pq"
 
-	"github.com/sluicehq/sluice/actors/source"
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/sql"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 )
@@ -31,7 +31,7 @@ type table struct {
 	skip, added int
 }
 
-func (tb *table) serve(src source.Source) source.Source {
+func (tb *table) serve(src api.Source) api.Source {
 	sql.UseConnection(src, func() (driver.Conn, error) { return tb, nil })
 	return src
 }

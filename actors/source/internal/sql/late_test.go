@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/actors/source/internal/sql"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 )
 
@@ -19,7 +20,7 @@ func TestSQLWaitsForARowThatCommitsAfterALaterOne(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				tb, r := new(table), trial{Out: new(sourcetest.Out)}
 				settings := with(fakeSettings, "hibernate.connection.url", url, "incremental.column.name", "id", "run.query.delay", "1000")
-				src := tb.serve(sourcetest.New(t, "sql", settings, sourcetest.Env(t)))
+				src := tb.serve(sourcetest.New(t, sql.New, "sql", settings, sourcetest.Env(t)))
 				tb.add(1)
 				sourcetest.Start(t, src, r.Out)
 				synctest.Wait()
@@ -44,7 +45,7 @@ func TestSQLWaitsCommitDelayForLowerValues(t *testing.T) {
 		tb, r := new(table), trial{Out: new(sourcetest.Out)}
 		tb.add(2)
 		settings := with(fakeSettings, "incremental.column.name", "id", "commit.delay", "2000")
-		sourcetest.Start(t, tb.serve(sourcetest.New(t, "sql", settings, sourcetest.Env(t))), r.Out)
+		sourcetest.Start(t, tb.serve(sourcetest.New(t, sql.New, "sql", settings, sourcetest.Env(t))), r.Out)
 		time.Sleep(time.Second)
 		tb.add(1, 4)
 		time.Sleep(2 * time.Second)
@@ -105,7 +106,7 @@ func (d *database) writers(t *testing.T) {
 	} {
 		d.exec(t, "DROP TABLE IF EXISTS t; CREATE TABLE t (n int, "+columns+")")
 		out := new(sourcetest.Out)
-		run := sourcetest.Start(t, sourcetest.New(t, "sql", with(with(d.settings, pairs...), "commit.delay", d.pick("0", "500")), sourcetest.Env(t)), out)
+		run := sourcetest.Start(t, sourcetest.New(t, sql.New, "sql", with(with(d.settings, pairs...), "commit.delay", d.pick("0", "500")), sourcetest.Env(t)), out)
 		const writers, each = 4, 40
 		var group sync.WaitGroup
 		for w := range writers {
@@ -141,7 +142,7 @@ func (d *database) ties(t *testing.T) {
 	} {
 		d.create(t, "n int, k date", "(1, '2026-01-01'), (2, '2026-01-01'), (3, '2026-01-01'), (4, '2026-01-02'), (5, '2026-01-02'), (6, '2026-01-02')")
 		out := new(sourcetest.Out)
-		run := sourcetest.Start(t, sourcetest.New(t, "sql", with(d.settings, "custom.query", query, "start.from", "2000-01-01"), sourcetest.Env(t)), out)
+		run := sourcetest.Start(t, sourcetest.New(t, sql.New, "sql", with(d.settings, "custom.query", query, "start.from", "2000-01-01"), sourcetest.Env(t)), out)
 		out.WaitRecords(t, 6)
 		d.exec(t, "INSERT INTO t VALUES (7, '2026-01-02')")
 		out.WaitRecords(t, 7)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/actors/source/internal/sql"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 	"github.com/sluicehq/sluice/internal/load/freeport"
 	"github.com/sluicehq/sluice/internal/testing/peers"
@@ -71,7 +72,7 @@ func (d *database) pick(postgres, mariadb string) string {
 }
 
 func (d *database) verify(t *testing.T, pairs ...string) error {
-	return sourcetest.New(t, "sql", with(d.settings, pairs...), sourcetest.Env(t)).(api.Verifier).Verify(t.Context())
+	return sourcetest.New(t, sql.New, "sql", with(d.settings, pairs...), sourcetest.Env(t)).(api.Verifier).Verify(t.Context())
 }
 
 func TestSQLAgainstRealDatabases(t *testing.T) {
@@ -101,7 +102,7 @@ func (d *database) bodies(t *testing.T) {
 世界', 'x', true, 0.1, 12345678.5, 12.5, '2026-01-02', '03:04:05.678', '2026-01-02 03:04:05.120', 9007199254740993),
 		(2, '', NULL, false, 100, 0.0001, 0, NULL, NULL, '2026-01-02 00:00:00', -1)`)
 	out := new(sourcetest.Out)
-	sourcetest.Start(t, sourcetest.New(t, "sql", with(d.settings, "table", "t", "count.rows", "true", "enclose.by.quotes", "true"), sourcetest.Env(t)), out)
+	sourcetest.Start(t, sourcetest.New(t, sql.New, "sql", with(d.settings, "table", "t", "count.rows", "true", "enclose.by.quotes", "true"), sourcetest.Env(t)), out)
 	records := out.WaitRecords(t, 2)
 	want := []string{
 		`"1","a ""b"",` + "\n" + `世界","` + d.pick("x   ", "x") + `","true","0.1","1.23456785E7","12.50000000","2026-01-02","03:04:05","2026-01-02 03:04:05.12","9007199254740993"`,
@@ -132,7 +133,7 @@ func (d *database) positions(t *testing.T) {
 			env, got := sourcetest.Env(t), ""
 			for range keys {
 				out := new(sourcetest.Out)
-				run := sourcetest.Start(t, sourcetest.New(t, "sql", with(with(d.settings, pairs...), "batch.size", "1"), env), out)
+				run := sourcetest.Start(t, sourcetest.New(t, sql.New, "sql", with(with(d.settings, pairs...), "batch.size", "1"), env), out)
 				got += out.WaitRecords(t, 1)[0].Body[:1]
 				run.Stop()
 				env.Checkpoints = out.Checkpoints(1)
@@ -161,7 +162,7 @@ func (d *database) collations(t *testing.T) {
 		} {
 			d.create(t, "n int, k "+typ, fmt.Sprintf("(0,'%s'), (1,'%s'), (2,'%s'), (3,'%s'), (4,'%s'), (5,'%s'), (6,'%s'), (7,'%s')", keys[:8]...))
 			out := new(sourcetest.Out)
-			run := sourcetest.Start(t, sourcetest.New(t, "sql", with(d.settings, pairs...), sourcetest.Env(t)), out)
+			run := sourcetest.Start(t, sourcetest.New(t, sql.New, "sql", with(d.settings, pairs...), sourcetest.Env(t)), out)
 			for n := 8; n < len(keys); n++ {
 				out.WaitRecords(t, n)
 				d.exec(t, fmt.Sprintf("INSERT INTO t VALUES (%d, '%s')", n, keys[n]))
@@ -222,7 +223,7 @@ func (d *database) timesOut(t *testing.T) {
 func (d *database) restarts(t *testing.T) {
 	d.create(t, "id int", "(1), (2)")
 	out := new(sourcetest.Out)
-	src := sourcetest.New(t, "sql", with(d.settings, "custom.query", "SELECT id FROM t WHERE id > $@$"), sourcetest.Env(t))
+	src := sourcetest.New(t, sql.New, "sql", with(d.settings, "custom.query", "SELECT id FROM t WHERE id > $@$"), sourcetest.Env(t))
 	sourcetest.Start(t, src, out)
 	out.WaitRecords(t, 2)
 	until := func(what string, done func() bool) {
@@ -255,7 +256,7 @@ func TestSQLGivesUpOnASilentServer(t *testing.T) {
 	defer func() { _ = ln.Close() }()
 	for _, scheme := range []string{"postgresql", "mysql"} {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
-		src := sourcetest.New(t, "sql", with(fakeSettings, "hibernate.connection.url", "jdbc:"+scheme+"://"+ln.Addr().String()+"/d"), sourcetest.Env(t))
+		src := sourcetest.New(t, sql.New, "sql", with(fakeSettings, "hibernate.connection.url", "jdbc:"+scheme+"://"+ln.Addr().String()+"/d"), sourcetest.Env(t))
 		if err := src.(api.Verifier).Verify(ctx); err == nil || !strings.Contains(err.Error(), "timed out") {
 			t.Errorf("%s: got %v", scheme, err)
 		}

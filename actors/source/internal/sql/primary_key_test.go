@@ -9,17 +9,17 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/filetest"
+	"github.com/sluicehq/sluice/actors/source/internal/sql"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 	"github.com/sluicehq/sluice/internal/pipeline/rewind"
 )
 
 // threeCounted is what a source with fakeSettings stores when it has counted three rows.
-func threeCounted() map[string][]source.Checkpoint {
+func threeCounted() map[string][]api.Checkpoint {
 	const stream = "4504d84d0d0e63a7/00000000000000000000"
-	return map[string][]source.Checkpoint{stream: {{Stream: stream, Pos: 3, Data: []byte(`{"start":{"rows":0}}`)}}}
+	return map[string][]api.Checkpoint{stream: {{Stream: stream, Pos: 3, Data: []byte(`{"start":{"rows":0}}`)}}}
 }
 
 func (r trial) wantProblem(t *testing.T, text string) {
@@ -50,7 +50,7 @@ func TestACountBecomesAKeyBeforeAnyNewRowComes(t *testing.T) {
 		}
 		for _, c := range []struct {
 			settings map[string]string
-			stored   map[string][]source.Checkpoint
+			stored   map[string][]api.Checkpoint
 		}{
 			{fakeSettings, threeCounted()},
 			{with(fakeSettings, "incremental.column.name", "id"), threeCounted()},
@@ -104,7 +104,7 @@ func TestKeysThatBeginAgainStopTheSource(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			tb, out := &table{serial: true}, new(sourcetest.Out)
 			tb.add(1, 2, 3)
-			src := tb.serve(sourcetest.New(t, "sql", with(fakeSettings, "run.query.delay", "1000"), sourcetest.Env(t)))
+			src := tb.serve(sourcetest.New(t, sql.New, "sql", with(fakeSettings, "run.query.delay", "1000"), sourcetest.Env(t)))
 			sourcetest.Start(t, src, out)
 			for _, change := range []func(){func() { tb.purge(3) }, func() { tb.add(next) }, func() { tb.add(5) }, func() {}} {
 				time.Sleep(time.Minute)
@@ -119,10 +119,10 @@ func TestKeysThatBeginAgainStopTheSource(t *testing.T) {
 }
 
 // read runs a source until it has emitted these bodies, and returns its checkpoints.
-func (d *database) read(t *testing.T, env source.Env, pairs []string, want ...string) map[string][]source.Checkpoint {
+func (d *database) read(t *testing.T, env api.Env, pairs []string, want ...string) map[string][]api.Checkpoint {
 	t.Helper()
 	out := new(sourcetest.Out)
-	run := sourcetest.Start(t, sourcetest.New(t, "sql", with(d.settings, pairs...), env), out)
+	run := sourcetest.Start(t, sourcetest.New(t, sql.New, "sql", with(d.settings, pairs...), env), out)
 	out.WaitRecords(t, len(want))
 	run.Stop()
 	if got := out.Bodies(); !slices.Equal(got, want) {
@@ -131,9 +131,9 @@ func (d *database) read(t *testing.T, env source.Env, pairs []string, want ...st
 	return out.Checkpoints(len(out.Batches()))
 }
 
-func (d *database) wantRefusal(t *testing.T, env source.Env, pairs []string, want string) {
+func (d *database) wantRefusal(t *testing.T, env api.Env, pairs []string, want string) {
 	t.Helper()
-	err := sourcetest.New(t, "sql", with(d.settings, pairs...), env).(api.Verifier).Verify(t.Context())
+	err := sourcetest.New(t, sql.New, "sql", with(d.settings, pairs...), env).(api.Verifier).Verify(t.Context())
 	if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 		t.Errorf("%q: got %v, want %q", pairs, err, want)
 	}
@@ -158,7 +158,7 @@ func (d *database) primaryKeys(t *testing.T) {
 
 		d.exec(t, "TRUNCATE t"+d.pick(" RESTART IDENTITY", "")+"; INSERT INTO t (v) VALUES ('e')")
 		d.wantRefusal(t, env, tableAlone, "begun again")
-		filetest.Rewind(t, sourcetest.New(t, "sql", with(d.settings, tableAlone...), env), env.Checkpoints, rewind.Request{}, 1)
+		filetest.Rewind(t, sourcetest.New(t, sql.New, "sql", with(d.settings, tableAlone...), env), env.Checkpoints, rewind.Request{}, 1)
 		d.read(t, env, tableAlone, "e")
 	}
 	for _, key := range []string{"id int", "id int PRIMARY KEY", "id varchar(9) PRIMARY KEY"} {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/sluicehq/sluice/actors/source/internal/sql"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 )
 
@@ -21,7 +22,7 @@ func TestARenamedSourceKeepsItsStatusFile(t *testing.T) {
 
 		env, renamed := sourcetest.Env(t), trial{Out: new(sourcetest.Out)}
 		env.Name, env.StateName = "orders", env.Name
-		src := tb.serve(sourcetest.New(t, "org.keedio.flume.source.SQLSource", settings, env))
+		src := tb.serve(sourcetest.New(t, sql.New, "org.keedio.flume.source.SQLSource", settings, env))
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() { renamed.err = src.Run(ctx, renamed.Out) }()
 		synctest.Wait()

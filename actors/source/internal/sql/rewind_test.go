@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 
 	"github.com/sluicehq/sluice/actors/source/internal/filetest"
+	"github.com/sluicehq/sluice/actors/source/internal/sql"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 	"github.com/sluicehq/sluice/internal/pipeline/rewind"
 )
@@ -37,7 +38,7 @@ func TestARewindHoldsAgainstTheStatusFile(t *testing.T) {
 		tb.add(10, 20, 30)
 		settings := with(fakeSettings, "status.file.path", t.TempDir(), "status.file.name", "s", "count.rows", "true")
 		env.Checkpoints = tb.runIn(t, settings, env).stored()
-		filetest.Rewind(t, sourcetest.New(t, "sql", settings, env), env.Checkpoints, rewind.Request{Value: "1"}, 2)
+		filetest.Rewind(t, sourcetest.New(t, sql.New, "sql", settings, env), env.Checkpoints, rewind.Request{Value: "1"}, 2)
 		tb.runIn(t, settings, env).want(t, "1 2 |")
 	})
 }

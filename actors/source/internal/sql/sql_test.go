@@ -12,7 +12,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/sql"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
@@ -51,7 +50,7 @@ func TestSQLKeepsWhatEverySourcePromises(t *testing.T) {
 			tb = new(table)
 			return sourcetest.Place{
 				Settings: with(fakeSettings, "incremental.column.name", "id"),
-				Feed: func(_ context.Context, _ source.Source, first, n int) error {
+				Feed: func(_ context.Context, _ api.Source, first, n int) error {
 					for i := first; i < first+n; i++ {
 						tb.add(3 * i)
 					}
@@ -69,15 +68,15 @@ type trial struct {
 	err     error
 }
 
-func (tb *table) run(t *testing.T, settings map[string]string, stored map[string][]source.Checkpoint) trial {
+func (tb *table) run(t *testing.T, settings map[string]string, stored map[string][]api.Checkpoint) trial {
 	env := sourcetest.Env(t)
 	env.Checkpoints = stored
 	return tb.runIn(t, settings, env)
 }
 
-func (tb *table) runIn(t *testing.T, settings map[string]string, env source.Env) trial {
+func (tb *table) runIn(t *testing.T, settings map[string]string, env api.Env) trial {
 	r := trial{Out: new(sourcetest.Out)}
-	src := tb.serve(sourcetest.New(t, "org.keedio.flume.source.SQLSource", settings, env))
+	src := tb.serve(sourcetest.New(t, sql.New, "org.keedio.flume.source.SQLSource", settings, env))
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() { r.err = src.Run(ctx, r.Out) }()
 	synctest.Wait()
@@ -106,7 +105,7 @@ func (r trial) lines() string {
 	return strings.TrimSpace(b.String())
 }
 
-func (r trial) stored() map[string][]source.Checkpoint { return r.Checkpoints(len(r.Batches())) }
+func (r trial) stored() map[string][]api.Checkpoint { return r.Checkpoints(len(r.Batches())) }
 
 func (r trial) want(t *testing.T, lines string) {
 	t.Helper()
@@ -153,7 +152,7 @@ func TestSQLShowsAnOutageAndRecovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tb, out, env := &table{down: true, serial: true}, new(sourcetest.Out), sourcetest.Env(t)
 		tb.add(1, 2)
-		src := tb.serve(sourcetest.New(t, "sql", with(fakeSettings, "run.query.delay", "1000"), env))
+		src := tb.serve(sourcetest.New(t, sql.New, "sql", with(fakeSettings, "run.query.delay", "1000"), env))
 		sourcetest.Start(t, src, out)
 		time.Sleep(time.Minute)
 		p := src.(api.ProblemReporter).Problem()
@@ -251,7 +250,7 @@ func TestSQLContinuesFromACheckpointAsFirstStored(t *testing.T) {
 			{"custom.query", "select * from t where id > $@$", "eabb7dbe7ad773bf", `{"start":{"rows":0,"value":"10"},"last":"20"}`},
 		} {
 			stream := c.identity + "/00000000000000000000"
-			tb.run(t, with(fakeSettings, c.name, c.value), map[string][]source.Checkpoint{stream: {{Stream: stream, Pos: 1, Data: []byte(c.data)}}}).want(t, "2 |")
+			tb.run(t, with(fakeSettings, c.name, c.value), map[string][]api.Checkpoint{stream: {{Stream: stream, Pos: 1, Data: []byte(c.data)}}}).want(t, "2 |")
 		}
 	})
 }

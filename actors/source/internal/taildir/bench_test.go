@@ -7,8 +7,9 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/sluicehq/sluice/actors/source"
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
+	"github.com/sluicehq/sluice/actors/source/internal/taildir"
 )
 
 func BenchmarkTaildir(b *testing.B) {
@@ -45,7 +46,7 @@ func BenchmarkTaildirOptions(b *testing.B) {
 }
 
 func readAll(b *testing.B, dir string, batch, size int, more ...string) (batches int) {
-	env := source.Env{Log: slog.New(slog.DiscardHandler), Dir: b.TempDir(), Counters: new(source.Counters)}
+	env := api.Env{Log: slog.New(slog.DiscardHandler), Dir: b.TempDir(), Counters: new(api.Counters)}
 	settings := map[string]string{
 		"filegroups":   "g",
 		"filegroups.g": filepath.Join(dir, `.*\.log`),
@@ -55,7 +56,7 @@ func readAll(b *testing.B, dir string, batch, size int, more ...string) (batches
 	for i := 0; i < len(more); i += 2 {
 		settings[more[i]] = more[i+1]
 	}
-	src, err := kindtest.NewSource("taildir", settings, env)
+	src, err := kindtest.NewSource(taildir.New, "taildir", settings, env)
 	if err != nil {
 		b.Fatal(err)
 	}

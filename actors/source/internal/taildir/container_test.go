@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/source"
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
@@ -127,7 +127,7 @@ func (tl *tail) crashBeforeLatePositions() {
 	for _, b := range tl.out.Batches() {
 		keptEvent := strings.HasPrefix(b.At.Stream, "kept:") && !b.At.Gone && !started
 		if len(b.Records) > 0 || keptEvent {
-			tl.env.Checkpoints[b.At.Stream] = []source.Checkpoint{b.At}
+			tl.env.Checkpoints[b.At.Stream] = []api.Checkpoint{b.At}
 		}
 	}
 }

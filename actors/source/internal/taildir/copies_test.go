@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/taildir"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
@@ -124,7 +123,7 @@ func TestTaildirEndsBatchesOfACopyWhereAnotherChannelIs(t *testing.T) {
 	tl.start().wants(numbered(0, 10)...)
 	tl.crash(0)
 	behind, ahead := tl.out.Batches()[0].At, tl.out.Batches()[2].At
-	tl.env.Checkpoints[behind.Stream] = []source.Checkpoint{behind, ahead}
+	tl.env.Checkpoints[behind.Stream] = []api.Checkpoint{behind, ahead}
 	tl.write("app.log.1", tl.read("app.log"))
 	tl.do(os.Truncate(tl.path("app.log"), 0))
 	tl.settings["batchSize"] = "100"

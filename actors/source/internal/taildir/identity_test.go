@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicehq/sluice/actors/source"
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
 	"github.com/sluicehq/sluice/internal/testing/tier"
 )
@@ -25,7 +25,7 @@ func (tl *tail) overwrite(name, text string) {
 
 // renumber makes the stored checkpoints look as if they were from before a reboot.
 func (tl *tail) renumber(inodes bool) {
-	before := map[string][]source.Checkpoint{}
+	before := map[string][]api.Checkpoint{}
 	for stream, at := range tl.env.Checkpoints {
 		parts := strings.Split(stream, ":")
 		parts[0] = "fffe"
@@ -122,7 +122,7 @@ func TestTaildirComparesAFileWithThePositionOfEveryChannel(t *testing.T) {
 	tl.wants(header, "old")
 	tl.stop()
 	b := tl.out.Batches()
-	tl.env.Checkpoints = map[string][]source.Checkpoint{b[0].At.Stream: {b[0].At, b[1].At}}
+	tl.env.Checkpoints = map[string][]api.Checkpoint{b[0].At.Stream: {b[0].At, b[1].At}}
 	tl.overwrite("a.log", header+"\nnew\n")
 	tl.start()
 	tl.wants(header, "new")

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/actors/source/internal/taildir"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 	"github.com/sluicehq/sluice/internal/testing/tier"
 )
@@ -256,7 +257,7 @@ func TestRotationsWhileARotatedLogWaitsForTheChannelLoseNothingAndKeepTheOrder(t
 	tl.writeAt("app.log", textOf(numbered(400, 410)), time.Now())
 	tl.out = new(sourcetest.Out)
 	tl.out.SetFull(true)
-	tl.src = sourcetest.New(t, "taildir", tl.settings, tl.env)
+	tl.src = sourcetest.New(t, taildir.New, "taildir", tl.settings, tl.env)
 	tl.run = sourcetest.Start(t, tl.src, tl.out)
 	tl.out.WaitBlocked(t)
 	rotate(numbered(410, 420))

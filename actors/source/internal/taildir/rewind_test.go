@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/source/internal/filetest"
+	"github.com/sluicehq/sluice/actors/source/internal/taildir"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 	"github.com/sluicehq/sluice/internal/pipeline/rewind"
 )
@@ -18,7 +19,7 @@ func TestARewoundFileIsReadAgainOnceFromALineStart(t *testing.T) {
 	rewindTo := func(r rewind.Request, bytes int64) {
 		env := tl.env
 		env.ValidateOnly = true
-		filetest.Rewind(t, sourcetest.New(t, "taildir", tl.settings, env), env.Checkpoints, r, bytes)
+		filetest.Rewind(t, sourcetest.New(t, taildir.New, "taildir", tl.settings, env), env.Checkpoints, r, bytes)
 	}
 	rewindTo(rewind.Request{Time: time.Now().Add(time.Hour)}, 0)
 	rewindTo(rewind.Request{Only: []string{"b.log"}}, 0)

@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/source/internal/taildir"
@@ -26,8 +25,8 @@ type tail struct {
 	t        *testing.T
 	dir      string
 	settings map[string]string
-	env      source.Env
-	src      source.Source
+	env      api.Env
+	src      api.Source
 	out      *sourcetest.Out
 	run      *sourcetest.Running
 }
@@ -63,7 +62,7 @@ func (tl *tail) withCopies(option string) *tail {
 func (tl *tail) start() *tail {
 	tl.t.Helper()
 	tl.out = new(sourcetest.Out)
-	tl.src = sourcetest.New(tl.t, "taildir", tl.settings, tl.env)
+	tl.src = sourcetest.New(tl.t, taildir.New, "taildir", tl.settings, tl.env)
 	tl.run = sourcetest.Start(tl.t, tl.src, tl.out)
 	return tl
 }
@@ -149,7 +148,7 @@ func (tl *tail) waitForgotten(n int) {
 
 func TestTaildirKeepsWhatEverySourcePromises(t *testing.T) {
 	sourcetest.Run(t, sourcetest.Subject{
-		Kind:    "taildir",
+		Kind: "taildir", New: taildir.New,
 		Replays: true,
 		Place: func(t *testing.T) sourcetest.Place {
 			dir := t.TempDir()
@@ -160,7 +159,7 @@ func TestTaildirKeepsWhatEverySourcePromises(t *testing.T) {
 					"positionFile": filepath.Join(dir, "position.json"),
 					"batchSize":    "10",
 				},
-				Feed: func(_ context.Context, _ source.Source, first, n int) error {
+				Feed: func(_ context.Context, _ api.Source, first, n int) error {
 					f, err := os.OpenFile(filepath.Join(dir, "a.log"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
 					if err != nil {
 						return err
@@ -371,11 +370,11 @@ func TestTaildirKeepsItsPlaceInFilesWhoseDirectoryCannotBeRead(t *testing.T) {
 // A volume that is not mounted may come back with all of its files.
 func TestTaildirKeepsThePositionsOfAThousandFilesThatAreAway(t *testing.T) {
 	tl := newTail(t, ".*log", "idleTimeout", "1")
-	tl.env.Checkpoints = map[string][]source.Checkpoint{}
+	tl.env.Checkpoints = map[string][]api.Checkpoint{}
 	for i := range 1100 {
 		stream := fmt.Sprintf("ffff:%d:%016x.0", i, i)
 		data := fmt.Sprintf(`{"path":%q,"len":0,"sum":"0","born":1}`, tl.path("a.log"))
-		tl.env.Checkpoints[stream] = []source.Checkpoint{{Stream: stream, Data: []byte(data)}}
+		tl.env.Checkpoints[stream] = []api.Checkpoint{{Stream: stream, Data: []byte(data)}}
 	}
 	tl.start()
 	tl.waitForgotten(100)
@@ -441,7 +440,7 @@ func TestTaildirTellsAFileFromAnotherThatHasItsInode(t *testing.T) {
 			// What an earlier file under this inode would have left.
 			at[0].Data = []byte(strings.Replace(string(at[0].Data), is, was, 1))
 			at[0].Pos = 2
-			tl.env.Checkpoints = map[string][]source.Checkpoint{stream: at}
+			tl.env.Checkpoints = map[string][]api.Checkpoint{stream: at}
 		}
 		tl.start()
 		tl.wants("one")
@@ -704,7 +703,7 @@ func TestTaildirRefusesSettingsItCannotUse(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			tl := newTail(t, ".*log", c.key, c.value)
-			if _, err := kindtest.NewSource("taildir", tl.settings, tl.env); err == nil || !strings.Contains(err.Error(), c.want) {
+			if _, err := kindtest.NewSource(taildir.New, "taildir", tl.settings, tl.env); err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("got %v, want an error with %q", err, c.want)
 			}
 		})

@@ -6,8 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicehq/sluice/actors/source"
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
+	"github.com/sluicehq/sluice/actors/source/internal/taildir"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 	"github.com/sluicehq/sluice/internal/java/charsets"
 	"github.com/sluicehq/sluice/internal/testing/tier"
@@ -21,10 +22,10 @@ func joining(more ...string) []string {
 func (tl *tail) crash(n int) (kept []string) {
 	tl.run.Stop()
 	if tl.env.Checkpoints == nil {
-		tl.env.Checkpoints = map[string][]source.Checkpoint{}
+		tl.env.Checkpoints = map[string][]api.Checkpoint{}
 	}
 	for _, b := range tl.out.Batches()[:n] {
-		if tl.env.Checkpoints[b.At.Stream] = []source.Checkpoint{b.At}; b.At.Gone {
+		if tl.env.Checkpoints[b.At.Stream] = []api.Checkpoint{b.At}; b.At.Gone {
 			delete(tl.env.Checkpoints, b.At.Stream)
 		}
 		for _, r := range b.Records {
@@ -145,7 +146,7 @@ func TestTaildirRefusesBadTextOptions(t *testing.T) {
 		{"multilineMaxLines", "0"}, {"inputCharset", "no"}, {"gzipFiles", "x"}, {"format", "x"}, {"multiline.preset", "java"},
 	} {
 		tl := newTail(t, "x", joining(c[:]...)...)
-		if _, err := kindtest.NewSource("taildir", tl.settings, sourcetest.Env(t)); err == nil || !strings.Contains(err.Error(), c[0]) {
+		if _, err := kindtest.NewSource(taildir.New, "taildir", tl.settings, sourcetest.Env(t)); err == nil || !strings.Contains(err.Error(), c[0]) {
 			t.Errorf("%s = %s: got %v", c[0], c[1], err)
 		}
 	}
@@ -157,7 +158,7 @@ func TestTaildirEndsABatchOfJoinedLinesWhereAnotherChannelIs(t *testing.T) {
 	tl.start().wants("a\n 1", "b\n 2", "c\n 3")
 	tl.crash(0)
 	behind, ahead := tl.out.Batches()[0].At, tl.out.Batches()[1].At
-	tl.env.Checkpoints[behind.Stream] = []source.Checkpoint{behind, ahead}
+	tl.env.Checkpoints[behind.Stream] = []api.Checkpoint{behind, ahead}
 	tl.settings["batchSize"] = "100"
 	tl.start().wants("b\n 2", "c\n 3")
 	if got := tl.out.Batches()[0].At.Pos; got != ahead.Pos {

@@ -18,7 +18,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/actors/sink/builtin"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
 	"github.com/sluicehq/sluice/internal/filelease"
@@ -65,7 +66,7 @@ func Send(cmd *cobra.Command, o Options) error {
 // avroClient sends lines to the first of its agents that takes them.
 type avroClient struct {
 	notes   io.Writer
-	agents  []sink.Sink
+	agents  []api.Sink
 	now     int // the one that took the last batch
 	batch   int
 	headers map[string]string
@@ -111,7 +112,7 @@ func (c *avroClient) connect(props, host string, port int, system map[string]str
 			return fmt.Errorf("agent %s: %w", address, err)
 		}
 		settings := topologies.SettingsOf(kinds.Sink, kind, texts)
-		agent, err := sink.New(settings, sink.Env{Log: slog.New(slog.DiscardHandler), Counters: new(sink.Counters)})
+		agent, err := builtin.Kinds(nil).New(settings, api.Env{Log: slog.New(slog.DiscardHandler), Counters: new(api.Counters)})
 		if err != nil {
 			return err
 		}
@@ -279,7 +280,7 @@ func (c *avroClient) next(ctx context.Context, lines <-chan []byte) *record.Slab
 func (c *avroClient) deliver(ctx context.Context, batch *record.Slab) error {
 	var errs []error
 	for range c.agents {
-		err := c.agents[c.now].Deliver(ctx, &sink.Batch{Views: []record.View{batch.View()}, First: -1})
+		err := c.agents[c.now].Deliver(ctx, &api.Batch{Views: []record.View{batch.View()}, First: -1})
 		if err == nil {
 			return nil
 		}

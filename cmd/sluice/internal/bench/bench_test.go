@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	sinks "github.com/sluicehq/sluice/actors/sink/builtin"
+	sources "github.com/sluicehq/sluice/actors/source/builtin"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/flume"
 	"github.com/sluicehq/sluice/topologies/load"
@@ -18,7 +20,7 @@ func TestTheWorkloadsAreConfigurationsWithoutFault(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		faults = append(faults, agent.Check(top, faults)...)
+		faults = append(faults, agent.Kinds{Sources: sources.Kinds(), Sinks: sinks.Kinds(nil)}.Check(top, faults)...)
 		if top == nil || len(top.Agents) != 1 || topologies.Failed(faults, "") {
 			t.Errorf("workload %s: %v", name, faults)
 			continue

@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicehq/sluice/actors/source"
+	"github.com/sluicehq/sluice/actors/source/builtin"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/internal/text/terminal"
@@ -103,7 +103,7 @@ func run(cmd *cobra.Command, o *options, text []byte, printBodies bool) error {
 	if printBodies {
 		t.bodies = out
 	}
-	if err := source.SplitSample(settings, text, notes(cmd.ErrOrStderr()), t.add); err != nil {
+	if err := builtin.SplitSample(settings, text, notes(cmd.ErrOrStderr()), t.add); err != nil {
 		return fmt.Errorf("read the sample: %w", err)
 	}
 	if err := errors.Join(t.err, out.Flush()); err != nil {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/actors/source/builtin"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/internal/pipeline/rewind"
 	"github.com/sluicehq/sluice/internal/text/terminal"
@@ -56,7 +57,7 @@ func (s Stopped) Rewind(cmd *cobra.Command, form, source string, r rewind.Reques
 	}
 	var moves []rewind.Move
 	if err == nil {
-		moves, err = agent.Rewind(cmd.Context(), store, dir, a, source, r)
+		moves, err = agent.Rewind(cmd.Context(), builtin.Kinds(), store, dir, a, source, r)
 	}
 	if err := errors.Join(err, store.Close()); err != nil {
 		return err

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	sinks "github.com/sluicehq/sluice/actors/sink/builtin"
+	sources "github.com/sluicehq/sluice/actors/source/builtin"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/runtime/kafka"
 	"github.com/sluicehq/sluice/topologies"
@@ -91,7 +93,7 @@ func verify(ctx context.Context, a *topologies.Agent, c *topologies.Component, t
 	defer cancel()
 	done := make(chan outcome, 1)
 	go func() {
-		checked, unchecked, err := agent.Verify(ctx, a, c)
+		checked, unchecked, err := agent.Kinds{Sources: sources.Kinds(), Sinks: sinks.Kinds(nil)}.Verify(ctx, a, c)
 		done <- outcome{checked, unchecked, err}
 	}()
 	var o outcome

@@ -21,7 +21,7 @@ import (
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/broker/brokertest"
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/actors/producer"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
@@ -62,8 +62,8 @@ func startNode(t *testing.T) (address, joinToken string) {
 	s := fleet.New(fleet.Node{
 		Name: "n1", Version: "2", Log: log, Broker: func() (*broker.Broker, error) { return b, nil }, Current: func() bool { return true },
 		Peers: peers, Tree: servicetest.Tree(), CheckBatch: kafka.New(kafka.Options{Broker: b, Log: log}).CheckBatch,
-		Topic: func(context.Context, inprocess.Identity, string) (sink.Topic, error) {
-			return sink.Topic{Partitions: 1}, nil
+		Topic: func(context.Context, inprocess.Identity, string) (producer.Topic, error) {
+			return producer.Topic{Partitions: 1}, nil
 		},
 	}, nil)
 	peers.Serve(s, log)

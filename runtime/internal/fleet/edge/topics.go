@@ -13,7 +13,6 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/producer"
-	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/task"
@@ -61,10 +60,10 @@ func NewTopics(l *Link, ledger *Ledger) *Topics {
 	return &Topics{topicCounts: &ledger.topics, link: l, known: map[string]knownTopic{}}
 }
 
-// Here implements sink.Topics.
+// Here implements producer.Topics.
 func (*Topics) Here(servers string) bool { return strings.TrimSpace(servers) == kafka.InsideAddr }
 
-// Feeder implements sink.Topics.
+// Feeder implements producer.Topics.
 func (t *Topics) Feeder(ctx context.Context) (int64, error) {
 	c, err := t.link.current(ctx)
 	if err != nil {
@@ -73,32 +72,32 @@ func (t *Topics) Feeder(ctx context.Context) (int64, error) {
 	return c.welcome.FirstProducer + rand.Int64N(fleet.ProducersPerHost), nil
 }
 
-// Topic implements sink.Topics.
-func (t *Topics) Topic(ctx context.Context, name string) (sink.Topic, error) {
+// Topic implements producer.Topics.
+func (t *Topics) Topic(ctx context.Context, name string) (producer.Topic, error) {
 	if err := controller.CheckName(name); err != nil {
-		return sink.Topic{}, fmt.Errorf("%w: %w", sink.ErrNoTopic, err)
+		return producer.Topic{}, fmt.Errorf("%w: %w", producer.ErrNoTopic, err)
 	}
 	if wait := t.throttled(); wait > 0 && !backoff.Sleep(ctx, wait) {
-		return sink.Topic{}, ctx.Err()
+		return producer.Topic{}, ctx.Err()
 	}
 	c, err := t.link.current(ctx)
 	if err != nil {
-		return sink.Topic{}, err
+		return producer.Topic{}, err
 	}
 	k := t.lookup(name)
 	if k.conn != c || time.Since(k.at) > topicMaxAge {
 		k = knownTopic{conn: c, at: time.Now()}
 		if err := c.callInTurn(ctx, fleet.OpTopic, fleet.Partition{Topic: name}, nil, &k.TopicInfo); fleet.IsRefusal(err) {
-			return sink.Topic{}, fmt.Errorf("%w: %w", sink.ErrNoTopic, err)
+			return producer.Topic{}, fmt.Errorf("%w: %w", producer.ErrNoTopic, err)
 		} else if err != nil {
-			return sink.Topic{}, err
+			return producer.Topic{}, err
 		}
 		k.adjustToClock()
 		t.mu.Lock()
 		t.known[name] = k
 		t.mu.Unlock()
 	}
-	return sink.Topic{ID: k.ID, Partitions: k.Partitions}, nil
+	return producer.Topic{ID: k.ID, Partitions: k.Partitions}, nil
 }
 
 // throttled is how long the sinks still have to wait.
@@ -115,7 +114,7 @@ func (t *Topics) lookup(name string) knownTopic {
 	return t.known[name]
 }
 
-// Target implements sink.Topics, for a topic that Topic has found.
+// Target implements producer.Topics, for a topic that Topic has found.
 func (t *Topics) Target(id partition.ID) (producer.Target, error) {
 	k := t.lookup(id.Topic)
 	return target{t, k.conn, id, k.TopicInfo}, nil

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
 	"github.com/sluicehq/sluice/actors/sink/sinktest"
@@ -57,13 +56,13 @@ func SinkContract(t *testing.T, open func(t *testing.T) Destination, inUseSuffix
 		}
 		var last *process
 		return sinktest.Target{
-			New: func(env sink.Env) (sink.Sink, error) {
+			New: func(env api.Env) (api.Sink, error) {
 				if last != nil {
 					last.kill()
 				}
 				last = &process{}
 				t.Cleanup(last.kill)
-				return newSink("hdfs", last.open(d), properties, env.API())
+				return newSink("hdfs", last.open(d), properties, env)
 			},
 			Read:  d.lines,
 			Break: d.Break,

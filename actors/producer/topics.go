@@ -1,11 +1,10 @@
-package kafka
+package producer
 
 import (
 	"context"
 	"errors"
 
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/actors/producer"
 )
 
 // Topics are the topics of the cluster that the node of a sink belongs to. Its methods are for
@@ -17,7 +16,7 @@ type Topics interface {
 	// topics that are asked for.
 	Topic(ctx context.Context, name string) (Topic, error)
 	// Target finds a partition, whichever node leads it.
-	Target(id partition.ID) (producer.Target, error)
+	Target(id partition.ID) (Target, error)
 	// Feeder is a number that no other feeder ever has.
 	Feeder(ctx context.Context) (int64, error)
 }
