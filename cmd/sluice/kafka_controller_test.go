@@ -37,7 +37,7 @@ func TestKafkaToolsTakeControllers(t *testing.T) {
 	to := fmt.Sprintf(" --bootstrap-controller %s,%s", down.Addr(), own)
 	for _, step := range [][2]string{
 		{"kafka-metadata-quorum describe --status", `"endpoints": ["CONTROLLER://` + own},
-		{"kafka-cluster cluster-id", "Cluster ID: " + n.ClusterID()},
+		{"kafka-cluster cluster-id", "Cluster ID: " + n.Cluster.ClusterID()},
 		{"kafka-cluster list-endpoints", "controller"},
 		{"kafka-cluster api-versions", "DescribeQuorum(55)"},
 		{"kafka-configs --alter --broker 7 --add-config log.retention.ms=777777", "Completed"},

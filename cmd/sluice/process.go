@@ -34,7 +34,7 @@ func readyLine(d *daemon.Daemon) map[string]string {
 	status := d.Status()
 	line := status.Addresses
 	line["node"] = status.Node
-	if id := d.Node().ClusterID(); id != "" {
+	if id := d.Node().Cluster.ClusterID(); id != "" {
 		line["clusterId"] = id
 	}
 	return line

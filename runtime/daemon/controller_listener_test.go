@@ -199,7 +199,7 @@ func TestAClusterPortWithAKeyTellsToolsWhereToGo(t *testing.T) {
 	o.Config.Name, o.Config.Kafka.Listen = "n1", "127.0.0.1:0"
 	o.Config.Cluster.Listen, o.Config.Cluster.Bootstrap = "127.0.0.1:0", []string{"n1"}
 	o.Config.Cluster.KeyFile = writeFile(t, "key", "a secret of the nodes")
-	at := endpointAt(t, start(t, o).Node().ClusterAddr())
+	at := endpointAt(t, start(t, o).Node().Cluster.ClusterAddr())
 	if _, err := describeEndpoints(t, at, controllerEndpoints); !errors.Is(err, kerr.UnsupportedEndpointType) || !strings.Contains(err.Error(), "--bootstrap-server") {
 		t.Errorf("got %v, want a refusal with a remedy", err)
 	}

@@ -203,26 +203,30 @@ func open(ctx context.Context, o Options, restart func()) (_ *Daemon, err error)
 	if !d.o.Ephemeral {
 		dir = filepath.Join(c.Dir, "deployed")
 	}
-	d.deploys = deploy.NewDeployments(observedNode{d.node, d.o.BeforeDeploy, d.deployed}, d.load, dir, d.o.Log)
+	d.deploys = deploy.NewDeployments(observedNode{d.node.Agents, d.o.BeforeDeploy, d.deployed}, d.load, dir, d.o.Log)
 	d.keys = d.followKeys()
-	d.deploys.EncryptWith(d.node.Cipher())
-	d.deploys.AuditTo(d.node.AdminAccess().Audit)
+	d.deploys.EncryptWith(d.node.Store.Cipher())
+	d.deploys.AuditTo(d.node.Security.Access.Audit)
 	if !d.o.Ephemeral {
 		d.fleet.service = fleet.New(d.node.FleetNode(), d.deploys)
 	}
-	d.reporter = keyedNode{d.node, d.keys, d.fleet}
-	registry, decoder := d.node.Schemas()
-	d.server = adminserver.New(adminserver.Options{
-		Reporter: d.reporter, Actors: d.node, Cluster: d.node, Broker: d.node.Broker, Peers: d.node.Peers(), Chaos: d.node.Chaos(),
-		AllowChaos: c.AllowChaos, DeadLetters: d.node.DeadLetters(),
-		ServerProperties: d.o.Config.ServerProperties,
-		Deployments:      d.deploys, Log: d.o.Log, Insecure: c.InsecurePublic, Hosts: httpHosts(c), Backup: d.node.Backup,
-		Diagnostics: debug, Authorizer: d.node.Authorizer(), Access: d.node.AdminAccess(), Kafka: d.node.LocalClients(), Taps: d.node.Taps(), Agent: d.node.Agent,
-		PartitionMetrics: c.PartitionMetrics, JMXExporterMetrics: c.JMXExporterMetrics,
-		Tier: d.node.Tiering(), Links: d.node.Links(), Fleet: d.fleet.service, EdgeHost: d.o.Join, Schemas: adminserver.Schemas{Registry: registry, Decoder: decoder},
-		Metadata: d.node.Metadata, Balancer: d.node.Balancer(),
-	})
+	d.reporter = keyedNode{d.node.Reporter, d.keys, d.fleet}
+	d.server = d.newAdminServer(debug)
 	return d, nil
+}
+
+func (d *Daemon) newAdminServer(debug *diagnostics.Node) *adminserver.Server {
+	n, c := d.node, d.o.Config
+	registry, decoder := n.Kafka.Schemas()
+	return adminserver.New(adminserver.Options{
+		Reporter: d.reporter, Actors: n.Actors, Cluster: n.ClusterAdmin, Broker: n.Cluster.Broker, Peers: n.Kafka.Peers, Chaos: n.Chaos,
+		Deployments: d.deploys, Agent: n.Agents.Agent, Taps: n.Agents.Taps, DeadLetters: n.Agents.DeadLetters,
+		Kafka: n.Kafka.LocalClients(), Metadata: n.Cluster.Metadata, Schemas: adminserver.Schemas{Registry: registry, Decoder: decoder},
+		Tier: n.Kafka.Tiering, Links: n.Links, Balancer: n.Balancer, Fleet: d.fleet.service, EdgeHost: d.o.Join,
+		Access: n.Security.Access, Authorizer: n.Security.Authorizer, Insecure: c.InsecurePublic, Hosts: httpHosts(c), AllowChaos: c.AllowChaos,
+		Log: d.o.Log, Diagnostics: debug, Backup: n.Backup, ServerProperties: c.ServerProperties,
+		PartitionMetrics: c.PartitionMetrics, JMXExporterMetrics: c.JMXExporterMetrics,
+	})
 }
 
 // configure finds the mistakes that need no store, before anything is created.
@@ -321,7 +325,7 @@ func (d *Daemon) ready() {
 	if d.o.OnReady != nil {
 		d.o.OnReady(d)
 	}
-	d.out.ready(d.Status(), d.node.AdvertisedAddr(), d.o.Config.HTTPAccess.TLS, time.Since(d.started))
+	d.out.ready(d.Status(), d.node.Kafka.AdvertisedAddr(), d.o.Config.HTTPAccess.TLS, time.Since(d.started))
 	d.sayStarted()
 }
 

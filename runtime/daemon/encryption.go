@@ -75,10 +75,10 @@ type keyFollower struct {
 
 // followKeys starts a keyFollower, or returns nil if the node is not encrypted.
 func (d *Daemon) followKeys() *keyFollower {
-	if d.node.Cipher() == nil {
+	if d.node.Store.Cipher() == nil {
 		return nil
 	}
-	d.o.Log.Info("encryption at rest is on", "key", d.node.Cipher().Wrapped().KeyID)
+	d.o.Log.Info("encryption at rest is on", "key", d.node.Store.Cipher().Wrapped().KeyID)
 	f := &keyFollower{deployed: make(chan struct{}, 1)}
 	owner := task.Logged(d.o.Log, "key watcher")
 	f.end = task.Background(context.Background(), func(ctx context.Context) {
@@ -100,7 +100,7 @@ func (d *Daemon) followKeys() *keyFollower {
 				if err != nil {
 					return err
 				}
-				return d.node.RotateKey(keys)
+				return d.node.Store.RotateKey(keys)
 			})
 			if err == nil {
 				logged = ""

@@ -51,11 +51,11 @@ func (d *Daemon) startFleet(ctx context.Context) error {
 	if d.fleet.edge == nil {
 		return nil
 	}
-	err := d.fleet.edge.Open(d.node.EdgeStore())
+	err := d.fleet.edge.Open(d.node.Store)
 	if err == nil {
-		agents := func() []agent.Status { return d.node.BriefStatus().Agents }
+		agents := func() []agent.Status { return d.node.Reporter.BriefStatus().Agents }
 		err = d.fleet.edge.Start(ctx, edge.Node{
-			Deployments: d.deploys, Describe: d.server.HostReport, Observe: d.server.HostSnapshot, Agents: agents, Agent: d.node.Agent, Peers: d.node.Peers(),
+			Deployments: d.deploys, Describe: d.server.HostReport, Observe: d.server.HostSnapshot, Agents: agents, Agent: d.node.Agents.Agent, Peers: d.node.Kafka.Peers,
 			Tree: d.node.FleetNode().Tree, Drain: d.o.Config.Drain, Policy: fleet.Digest(fmt.Append(nil, d.o.Join.AllowRead, d.o.Join.AllowWrite, d.o.Config.AllowExec))[:8],
 		})
 	}
@@ -84,9 +84,9 @@ func (d *Daemon) stopNode(ctx context.Context) error {
 // leftBehind says which events a stop has lost, or left on a host that will not start again.
 func (d *Daemon) leftBehind() error {
 	if host := d.fleet.edge; host != nil {
-		return errors.Join(d.node.LeftBehind(), host.LeftBehind())
+		return errors.Join(d.node.Agents.LeftBehind(), host.LeftBehind())
 	}
-	return d.node.LeftBehind()
+	return d.node.Agents.LeftBehind()
 }
 
 // leave comes after the node's stop: the sinks of an edge host drain through its link.

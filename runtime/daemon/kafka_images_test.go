@@ -51,7 +51,7 @@ func TestAStandaloneBrokerRestartsForOneThatComesLater(t *testing.T) {
 		}
 		o.Config.ServerProperties.Discovery.Listen = addr
 		clusterIDs, ended := make(chan string, 2), make(chan error, 1)
-		o.OnReady = func(d *daemon.Daemon) { clusterIDs <- d.Node().ClusterID() }
+		o.OnReady = func(d *daemon.Daemon) { clusterIDs <- d.Node().Cluster.ClusterID() }
 		ctx, stop := context.WithCancel(context.Background())
 		go func() { ended <- daemon.Run(ctx, o) }()
 		t.Cleanup(func() {

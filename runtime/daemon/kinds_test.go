@@ -205,7 +205,7 @@ func TestClusterNodesRunCustomKindsAndOneWithoutThemSaysSo(t *testing.T) {
 		o := options(t)
 		o.Config.Name, o.Config.Cluster = fmt.Sprint("n", i+1), config.Cluster{Listen: "127.0.0.1:0", Bootstrap: []string{"n1"}}
 		if i > 0 {
-			o.Config.Cluster = config.Cluster{Listen: "127.0.0.1:0", Routes: []string{"nats://" + nodes[0].Node().ClusterAddr()}}
+			o.Config.Cluster = config.Cluster{Listen: "127.0.0.1:0", Routes: []string{"nats://" + nodes[0].Node().Cluster.ClusterAddr()}}
 		}
 		if i < len(events) {
 			o.Kinds = allKinds(events[i])

@@ -84,12 +84,12 @@ func (d *Daemon) serveKafka(ctx context.Context) error {
 			if addr := d.node.KafkaAddr(); err == nil && addr != "" {
 				d.server.Announce("kafka", addr)
 			}
-			if addr := d.node.ClusterAddr(); addr != "" {
+			if addr := d.node.Cluster.ClusterAddr(); addr != "" {
 				d.server.Announce("cluster", addr)
 			}
 			return portTaken(err, "--kafka")
 		case <-tell.C:
-			if why := d.node.Status().Waiting; why != "" && why != told {
+			if why := d.node.Reporter.Status().Waiting; why != "" && why != told {
 				d.out.warn("waiting: %s", why)
 				told = why
 			}
@@ -137,7 +137,7 @@ func (d *Daemon) serveFlumeMonitoring(ctx context.Context) error {
 		d.out.warn("flume.monitoring on %s can be read from other machines, without a password", addr)
 	}
 	err := d.bind(ctx, addr, func() (err error) {
-		d.monitor, err = adminserver.ListenFlume(addr, typ, d.node.Status, d.o.Log)
+		d.monitor, err = adminserver.ListenFlume(addr, typ, d.node.Reporter.Status, d.o.Log)
 		return err
 	})
 	if err != nil {

@@ -35,6 +35,6 @@ func (d *Daemon) listeningMonitor() string {
 
 func (d *Daemon) reportToGanglia(ctx context.Context) {
 	if d.ganglia != nil {
-		d.ganglia.Run(ctx, func() map[string]string { return adminserver.FlumeValues(d.node.Status()) }, d.o.Log)
+		d.ganglia.Run(ctx, func() map[string]string { return adminserver.FlumeValues(d.node.Reporter.Status()) }, d.o.Log)
 	}
 }

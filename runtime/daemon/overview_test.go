@@ -67,7 +67,7 @@ func overviewPair(t *testing.T) (n1, n2 *daemon.Daemon) {
 	}
 	n1 = member("n1", func(c *config.Node) { c.HTTP, c.Cluster.Bootstrap = "127.0.0.1:0", []string{"n1"} })
 	n2 = member("n2", func(c *config.Node) {
-		c.AllowChaos, c.Cluster.Routes = true, []string{"nats://" + n1.Node().ClusterAddr()}
+		c.AllowChaos, c.Cluster.Routes = true, []string{"nats://" + n1.Node().Cluster.ClusterAddr()}
 	})
 	overviewUntil(t, n1, "n2 reports", func(o admin.Overview) bool { return len(o.Nodes) == 2 && o.Nodes[1].Reporting })
 	return n1, n2

@@ -136,7 +136,7 @@ func (r runner) reloadOn(ctx context.Context, reloads, stopping <-chan struct{})
 		case <-stopping:
 			return
 		case <-reloads:
-			r.node.Certificates().Reload()
+			r.node.Security.Certs.Reload()
 			r.out.say("reloading the topology files")
 			r.deploys.ReloadAll(ctx)
 		}
@@ -162,7 +162,7 @@ func (r runner) awaitStop(ctx context.Context, reload func()) os.Signal {
 
 // drain stops the daemon, which was asked to at the given time, and reports progress.
 func (r runner) drain(why os.Signal, asked time.Time) error {
-	r.out.say("draining: sources stop, sinks deliver; %s%s", backlog(r.node.Status()), r.forceHint())
+	r.out.say("draining: sources stop, sinks deliver; %s%s", backlog(r.node.Reporter.Status()), r.forceHint())
 	r.notify("STOPPING=1")
 	// The unit's own timeout need not know --drain.
 	r.notify(fmt.Sprint("EXTEND_TIMEOUT_USEC=", (r.o.Config.Drain + closeAllowance).Microseconds()))
@@ -194,7 +194,7 @@ func (r runner) drain(why os.Signal, asked time.Time) error {
 			r.stopped(asked)
 			return ErrInterrupted
 		case <-tick.C:
-			r.out.say("draining: %s%s", backlog(r.node.Status()), r.forceHint())
+			r.out.say("draining: %s%s", backlog(r.node.Reporter.Status()), r.forceHint())
 		case s := <-r.signals:
 			if giveUp == nil && s != syscall.SIGHUP && time.Since(asked) >= repeatWindow {
 				r.out.say("stopping before everything is delivered; events in durable channels stay on disk")

@@ -67,7 +67,7 @@ func TestSecuredServerPropertiesFormACluster(t *testing.T) {
 		}
 		client.Close()
 	}
-	if status, tls := nodes[2].Status(), nodes[0].Node().Traffic(ctx).TLS; len(tls) != 3 || status.Kafka.Topics[0].Partitions[0].Replicas != 3 {
+	if status, tls := nodes[2].Status(), nodes[0].Node().Reporter.Traffic(ctx).TLS; len(tls) != 3 || status.Kafka.Topics[0].Partitions[0].Replicas != 3 {
 		t.Errorf("want TLS on both listeners and between nodes, and three replicas: %+v, %+v", tls, status.Kafka.Topics)
 	}
 }

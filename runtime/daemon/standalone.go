@@ -73,5 +73,5 @@ func (d *Daemon) allowNodeFaults() {
 		d.o.Log.Warn("kill-node and pause-node are not available", "err", err)
 		return
 	}
-	d.node.Chaos().Local.OwnProcess(self)
+	d.node.Chaos.Local.OwnProcess(self)
 }

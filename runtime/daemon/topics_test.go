@@ -94,8 +94,8 @@ const topicsSecret = `{"topic":"orders","partition":0,"value":{"text":"top secre
 
 // topicsCheckACLs has asked serve orders, whose only replica is on holder.
 func topicsCheckACLs(t *testing.T, asked, holder *daemon.Daemon) {
-	control := holder.Node().Broker().Controller()
-	orders := controller.NewTopic{Name: "orders", Partitions: -1, Factor: -1, Replicas: map[int32][]int32{0: {holder.Node().Broker().Node()}}}
+	control := holder.Node().Cluster.Broker().Controller()
+	orders := controller.NewTopic{Name: "orders", Partitions: -1, Factor: -1, Replicas: map[int32][]int32{0: {holder.Node().Cluster.Broker().Node()}}}
 	if made, err := control.CreateTopics(t.Context(), []controller.NewTopic{orders}, false); err != nil || made[0].Err != nil {
 		t.Fatal(err, made)
 	}
@@ -147,7 +147,7 @@ func TestTopicRoutesObeyTheCallersACLsOnAnotherNode(t *testing.T) {
 	o.Config.Cluster = config.Cluster{Listen: "127.0.0.1:0", Bootstrap: []string{"n1"}}
 	one := start(t, o)
 	o = topicsSecured(t, true)
-	o.Config.Name, o.Config.Cluster = "n2", config.Cluster{Listen: "127.0.0.1:0", Routes: []string{"nats://" + one.Node().ClusterAddr()}}
+	o.Config.Name, o.Config.Cluster = "n2", config.Cluster{Listen: "127.0.0.1:0", Routes: []string{"nats://" + one.Node().Cluster.ClusterAddr()}}
 	topicsCheckACLs(t, one, start(t, o))
 }
 

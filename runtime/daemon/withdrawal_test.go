@@ -134,7 +134,7 @@ func TestAReloadClosesTheConnectionsOfCertificatesThatItRefuses(t *testing.T) {
 		}
 	}
 	replace := func(path string, text []byte) {
-		if err := errors.Join(os.WriteFile(path, text, 0o600), d.Node().Certificates().ReloadFile(path)); err != nil {
+		if err := errors.Join(os.WriteFile(path, text, 0o600), d.Node().Security.Certs.ReloadFile(path)); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -141,12 +141,12 @@ func checkToken(ctx context.Context, mechanisms []sasl.Mechanism, token string) 
 
 // secureAdminAPI sets up the admin API's rules.
 func (sec *nodeSecurity) secureAdminAPI() (err error) {
-	if sec.access, err = newGuard(sec.config, sec.sasl); err != nil {
+	if sec.Access, err = newGuard(sec.config, sec.sasl); err != nil {
 		return err
 	}
-	sec.access.StoresUsers = sec.storesUsers
-	if sec.access.TLS != nil {
-		sec.certs.Add(httpauth.Listener, sec.access.TLS)
+	sec.Access.StoresUsers = sec.storesUsers
+	if sec.Access.TLS != nil {
+		sec.Certs.Add(httpauth.Listener, sec.Access.TLS)
 	}
 	return nil
 }

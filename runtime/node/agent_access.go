@@ -49,13 +49,13 @@ type agentAccess struct {
 const tunnelActor = "tunnel"
 
 func (ks *kafkaService) newAgentAccess(system *actor.ActorSystem) *agentAccess {
-	a := &agentAccess{kafka: ks, agents: denial.NewAgents(ks.security.authorizer, ks.env.Log)}
+	a := &agentAccess{kafka: ks, agents: denial.NewAgents(ks.security.Authorizer, ks.env.Log)}
 	a.denials.Audit, a.denials.OnAgent = ks.security.audit, a.denied
 	if ks.cluster.meeting == nil {
 		return a
 	}
 	listeners, _ := ks.env.Config.Kafka.Listeners() // listen reports the error
-	a.secured = ks.security.authorizer != nil || slices.ContainsFunc(listeners, func(l config.Listener) bool { return l.Protocol.TLS() || l.Protocol.SASL() })
+	a.secured = ks.security.Authorizer != nil || slices.ContainsFunc(listeners, func(l config.Listener) bool { return l.Protocol.TLS() || l.Protocol.SASL() })
 	a.tunnel = tunnel.New(tunnel.Options{
 		Node: ks.env.Config.BrokerID(), Accept: a.accept, Note: a.noted,
 		Send: func(to int32, s tunnel.Segment) {
@@ -124,7 +124,7 @@ func (a *agentAccess) dial(node int32, address string, loops bool) net.Conn {
 // accept serves a client in the process of another node, as who that node says it is.
 func (a *agentAccess) accept(from int32, greeting []byte) net.Conn {
 	if string(greeting) == peerhttp.Greeting {
-		return a.kafka.peers.Accept()
+		return a.kafka.Peers.Accept()
 	}
 	id, server := inprocess.Identity{Origin: from}, a.serverForPeers()
 	if server == nil || json.Unmarshal(bytes.TrimPrefix(greeting, []byte(callerGreeting)), &id) != nil {

@@ -36,7 +36,7 @@ func allowWhenAsked(t *testing.T, n *node.Node, component string, op acl.Operati
 	t.Helper()
 	command := strings.ToLower(fmt.Sprintf("%s --%s %s", op, on, name))
 	asks := func() bool {
-		return slices.ContainsFunc(n.Status().Reasons(), func(r admin.Reason) bool {
+		return slices.ContainsFunc(n.Reporter.Status().Reasons(), func(r admin.Reason) bool {
 			return r.Part == "agent/a1/"+component && strings.Contains(r.Reason, "sluice acl allow User:agent-a1 "+command)
 		})
 	}
@@ -47,7 +47,7 @@ func allowWhenAsked(t *testing.T, n *node.Node, component string, op acl.Operati
 
 func alterACLs(t *testing.T, n *node.Node, change controller.AlterACLs) {
 	t.Helper()
-	if results, err := n.Broker().Controller().AlterACLs(soon(t), change); err != nil || results[0].Err != nil {
+	if results, err := n.Cluster.Broker().Controller().AlterACLs(soon(t), change); err != nil || results[0].Err != nil {
 		t.Fatal(err, results)
 	}
 }
@@ -81,14 +81,14 @@ func TestASinkWaitsForItsACLsAndLosesNothing(t *testing.T) {
 	deploy(t, n, fmt.Sprintf("a1.sources = tail\na1.channels = c1\na1.sinks = topic\na1.channels.c1.type = memory\n"+tailInto, dir))
 	holds := func(want int) func() bool {
 		return func() bool {
-			ref, err := n.Broker().Catalog.Partition(partition.ID{Topic: "lines"})
+			ref, err := n.Cluster.Broker().Catalog.Partition(partition.ID{Topic: "lines"})
 			return err == nil && int(ref.LogEnd()) == want
 		}
 	}
 	allowWhenAsked(t, n, "sink/topic", acl.Write, acl.Topic, "lines")
 	allowWhenAsked(t, n, "sink/topic", acl.Create, acl.Topic, "lines")
 	until(t, "10 lines in the topic", holds(10))
-	if denials := n.Traffic(soon(t)).Denials; denials == nil || *denials < 2 {
+	if denials := n.Reporter.Traffic(soon(t)).Denials; denials == nil || *denials < 2 {
 		t.Errorf("denials are not counted: %v", denials)
 	}
 	if tier.Sample() {
@@ -144,14 +144,14 @@ a1.channels.c2.topic = lines
 				c.Cluster = config.Cluster{Listen: "127.0.0.1:0", Bootstrap: []string{"n1"}}
 			})
 			two := withKafka(t, t.TempDir(), withACLs, func(c *config.Node) {
-				c.Name, c.Cluster = "n2", config.Cluster{Listen: "127.0.0.1:0", Routes: []string{"nats://" + one.ClusterAddr()}}
+				c.Name, c.Cluster = "n2", config.Cluster{Listen: "127.0.0.1:0", Routes: []string{"nats://" + one.Cluster.ClusterAddr()}}
 			})
 			defer stop(t, two)
 			defer stop(t, one)
 			onTwo := func(name string) controller.NewTopic {
 				return controller.NewTopic{Name: name, Partitions: -1, Factor: -1, Replicas: map[int32][]int32{0: {2}}}
 			}
-			if made, err := one.Broker().Controller().CreateTopics(soon(t), []controller.NewTopic{onTwo("lines"), onTwo("buffer")}, false); err != nil || made[0].Err != nil {
+			if made, err := one.Cluster.Broker().Controller().CreateTopics(soon(t), []controller.NewTopic{onTwo("lines"), onTwo("buffer")}, false); err != nil || made[0].Err != nil {
 				t.Fatal(err, made)
 			}
 			alterACLs(t, one, controller.AlterACLs{Create: agentACL(acl.Write, acl.Topic, "lines")})
@@ -159,10 +159,10 @@ a1.channels.c2.topic = lines
 			c.needs(t, one)
 			until(t, "500 lines delivered", func() bool { return len(output(t, dir)) >= 500 })
 			eachOnce(t, dir, 500)
-			if missing := one.Status().Kafka.MissingACLs; len(missing) > 0 {
+			if missing := one.Reporter.Status().Kafka.MissingACLs; len(missing) > 0 {
 				t.Errorf("more ACLs are asked for: %+v", missing)
 			}
-			if *two.Traffic(soon(t)).Denials == 0 {
+			if *two.Reporter.Traffic(soon(t)).Denials == 0 {
 				t.Error("n2 has denied nothing")
 			}
 		})

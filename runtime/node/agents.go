@@ -34,8 +34,8 @@ type agentHost struct {
 	kafka       insideDialer
 	schemas     *schemaService
 	topics      *topics
-	taps        *tap.Hub
-	deadLetters *dlq.Service
+	Taps        *tap.Hub
+	DeadLetters *dlq.Service
 	identities  *agent.Identities
 	stops       stopreport.Log
 	idle        idleChannels
@@ -67,10 +67,10 @@ func newAgentHost(env *environment, cluster *membership, topics *topics, schemas
 		agents: map[string]*agent.Agent{}, deployed: map[string]*topologies.Topology{}, local: map[string]localTopology{},
 	}
 	h.interrupted, h.interrupt = context.WithCancel(context.Background())
-	h.taps = tap.NewHub(h.tappable)
-	h.deadLetters = dlq.New(env.Config.Name, deadletter.NewStore(env.Config.Dir, env.store.Cipher()), h.agent, env.Log)
-	h.identities, h.claimed = agent.OpenIdentities(env.Config.Dir, h.deadLetters.Store(), env.store.Logs()...), map[string]*topologies.Topology{}
-	h.taps.Schemas, h.deadLetters.Schemas = schemas.decoder, schemas.decoder
+	h.Taps = tap.NewHub(h.tappable)
+	h.DeadLetters = dlq.New(env.Config.Name, deadletter.NewStore(env.Config.Dir, env.store.Cipher()), h.Agent, env.Log)
+	h.identities, h.claimed = agent.OpenIdentities(env.Config.Dir, h.DeadLetters.Store(), env.store.Logs()...), map[string]*topologies.Topology{}
+	h.Taps.Schemas, h.DeadLetters.Schemas = schemas.decoder, schemas.decoder
 	return h
 }
 
@@ -205,7 +205,7 @@ func (h *agentHost) change(ctx context.Context, name string, old, next *topologi
 	defer h.idle.setStarting("")
 	for i := range next.Agents {
 		a := &next.Agents[i]
-		if running, ok := h.agent(a.Name); ok {
+		if running, ok := h.Agent(a.Name); ok {
 			if err := running.Apply(ctx, a); err != nil {
 				return err
 			}
@@ -235,7 +235,7 @@ func (h *agentHost) change(ctx context.Context, name string, old, next *topologi
 
 // remove ends an agent, if it runs.
 func (h *agentHost) remove(ctx context.Context, name string) {
-	running, ok := h.agent(name)
+	running, ok := h.Agent(name)
 	if !ok {
 		return
 	}
@@ -254,9 +254,9 @@ func (h *agentHost) agentEnv(topology, name string) agent.Env {
 	env := agent.Env{
 		Kinds:    agent.Kinds{Sources: sources.Kinds(), Sinks: sinks.Kinds(topics)},
 		Topology: topology, Store: h.env.store, Tree: h.env.tree, Log: h.env.Log, Dir: h.env.Config.Dir,
-		DeadLetters: h.deadLetters.Store(), Identities: h.identities, Drain: h.env.Config.Drain,
+		DeadLetters: h.DeadLetters.Store(), Identities: h.identities, Drain: h.env.Config.Drain,
 		AllowExec: h.env.Config.AllowExec, Fatal: h.env.Fatal, Cluster: h.kafka.insideAddr(), Inside: h.kafka.inside,
-		Taps: h.taps, Schemas: h.schemas.decoder, Account: h.env.Account,
+		Taps: h.Taps, Schemas: h.schemas.decoder, Account: h.env.Account,
 		Lost:    func(loss error) { h.noteLoss(topology, loss) },
 		Pauses:  sharedPauses{h.cluster, topology},
 		Lineage: func() lineage.Lineage { return cmp.Or(h.cluster.metadata(), new(controller.Image)).Lineage() },
@@ -270,7 +270,8 @@ func (h *agentHost) agentEnv(topology, name string) agent.Env {
 // An agentFinder returns the agent of a name, if it runs on this node.
 type agentFinder func(name string) (*agent.Agent, bool)
 
-func (h *agentHost) agent(name string) (*agent.Agent, bool) {
+// Agent finds a running agent.
+func (h *agentHost) Agent(name string) (*agent.Agent, bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	a, ok := h.agents[name]

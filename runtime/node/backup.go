@@ -17,7 +17,7 @@ const markersWait = time.Second
 // Backup writes everything that the node has acknowledged to w, in the format that
 // sluice restore reads. The node serves meanwhile. One backup runs at a time.
 func (n *Node) Backup(ctx context.Context, w io.Writer) error {
-	if b := n.cluster.withOthers(); b != nil && b.Coordination.HasTxns() {
+	if b := n.Cluster.withOthers(); b != nil && b.Coordination.HasTxns() {
 		if !backoff.Sleep(ctx, markersWait) {
 			return ctx.Err()
 		}

@@ -7,9 +7,6 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/balance"
 )
 
-// Balancer is for the admin API.
-func (n *Node) Balancer() *balance.Service { return n.balancer }
-
 func startBalancer(env *environment, balancer *balance.Service) startFunc {
 	return func() (stop func()) {
 		if !runsBroker(env.Config) {

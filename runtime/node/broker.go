@@ -50,10 +50,10 @@ type kafkaService struct {
 	quotas   *kafka.Quotas
 	memory   *kafka.Memory
 	requests requeststats.Recorder
-	tiering  *tier.Service // nil without a tier
+	Tiering  *tier.Service // nil without a tier
 	schemas  *schemaService
 	standbys *standby.Standbys
-	peers    *peerhttp.Network // shares the tunnel of agentAccess
+	Peers    *peerhttp.Network // shares the tunnel of agentAccess
 	// controllers is kafka.Options.Controllers; Open sets it.
 	controllers func(node int32) string
 	// agentAccess is set before the node has a broker, and not used without one.
@@ -69,10 +69,10 @@ type kafkaService struct {
 
 func newKafkaService(env *environment, cluster *membership, sec *nodeSecurity, outside *schema.Client) (_ *kafkaService, err error) {
 	ks := &kafkaService{env: env, cluster: cluster, security: sec, quotas: kafka.NewQuotas(), memory: kafka.NewMemory(env.Config.Memory.WithDefaults().Budget)}
-	ks.peers = ks.newPeers()
-	ks.standbys = standby.NewStandbys(func() controller.Ref { return cluster.Broker().Controller() }, ks.peers, env.Log)
+	ks.Peers = ks.newPeers()
+	ks.standbys = standby.NewStandbys(func() controller.Ref { return cluster.Broker().Controller() }, ks.Peers, env.Log)
 	ks.schemas = newSchemaService(ks, outside)
-	ks.tiering, err = newTiering(ks)
+	ks.Tiering, err = newTiering(ks)
 	return ks, err
 }
 
@@ -106,7 +106,7 @@ func (ks *kafkaService) startBroker(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := ks.tiering.Admit(ctx, ks.cluster.gated.Store); err != nil {
+	if err := ks.Tiering.Admit(ctx, ks.cluster.gated.Store); err != nil {
 		return err
 	}
 	ks.cluster.caughtUp.Store(true)
@@ -140,7 +140,7 @@ func (ks *kafkaService) startBroker(ctx context.Context) error {
 
 // startAlone starts the broker with what is on this node.
 func (ks *kafkaService) startAlone(ctx context.Context) (*broker.Broker, error) {
-	env := broker.Env{Store: ks.env.store, Tree: ks.env.tree, Log: ks.env.Log, Settings: ks.brokerSettings(), Memory: ks.memory.State(), Tier: ks.tiering.Tier()}
+	env := broker.Env{Store: ks.env.store, Tree: ks.env.tree, Log: ks.env.Log, Settings: ks.brokerSettings(), Memory: ks.memory.State(), Tier: ks.Tiering.Tier()}
 	env.Dir = ks.env.Config.Dir
 	env.Admitted = ks.cluster.caughtUp.Load
 	listeners, _ := ks.env.Config.Kafka.Listeners() // listen reports the error
@@ -210,7 +210,7 @@ func (ks *kafkaService) brokerSettings() broker.Settings {
 		}
 	}
 	maps.Copy(s.Configs, k.Configs)
-	if ks.tiering != nil {
+	if ks.Tiering != nil {
 		s.Configs["remote.log.storage.system.enable"] = "true"
 	}
 	return s
@@ -291,8 +291,8 @@ func (ks *kafkaService) serverOptions(b *broker.Broker, o kafka.Options) kafka.O
 	if c := &ks.env.Config; c.ServerProperties.Line("default.replication.factor") != nil {
 		o.AutoCreateFactor = c.Factor()
 	}
-	o.Quotas, o.Authorizer, o.Audit = ks.quotas, ks.security.authorizer, ks.security.audit
-	o.Certificates, o.Controllers = ks.security.certs, ks.controllers
+	o.Quotas, o.Authorizer, o.Audit = ks.quotas, ks.security.Authorizer, ks.security.audit
+	o.Certificates, o.Controllers = ks.security.Certs, ks.controllers
 	if met := ks.cluster.meeting; met != nil {
 		o.Peers = met.transport
 	}

@@ -92,7 +92,7 @@ func (c *configured) described(kind kmsg.ConfigResourceType, resource, name stri
 // partitionConfig is what partition 0 of "t" goes by.
 func (c *configured) partitionConfig() partition.Config {
 	c.t.Helper()
-	ref, err := c.Broker().Catalog.Partition(partition.ID{Topic: "t"})
+	ref, err := c.Cluster.Broker().Catalog.Partition(partition.ID{Topic: "t"})
 	if err != nil {
 		c.t.Fatal(err)
 	}

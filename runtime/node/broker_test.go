@@ -70,13 +70,13 @@ func TestAnOrdinaryClientProducesAndConsumesAcrossARestart(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	id := one.ClusterID()
+	id := one.Cluster.ClusterID()
 	stop(t, one)
 
 	two := withKafka(t, dir)
 	defer stop(t, two)
-	if two.ClusterID() != id || id == "" {
-		t.Errorf("cluster %q became %q", id, two.ClusterID())
+	if two.Cluster.ClusterID() != id || id == "" {
+		t.Errorf("cluster %q became %q", id, two.Cluster.ClusterID())
 	}
 	c := client(t, two, kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	seen := map[string]bool{}
@@ -223,8 +223,8 @@ func TestStatusAndTheTreeShowTopicsAndTheirActors(t *testing.T) {
 		&kgo.Record{Topic: "orders", Partition: 1, Value: []byte("x")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	st := n.Status()
-	if st.Kafka == nil || st.Kafka.Cluster != n.ClusterID() || len(st.Kafka.Topics) != 1 {
+	st := n.Reporter.Status()
+	if st.Kafka == nil || st.Kafka.Cluster != n.Cluster.ClusterID() || len(st.Kafka.Topics) != 1 {
 		t.Fatalf("status: %+v", st.Kafka)
 	}
 	topic := st.Kafka.Topics[0]
@@ -237,7 +237,7 @@ func TestStatusAndTheTreeShowTopicsAndTheirActors(t *testing.T) {
 	if !st.Ready() {
 		t.Errorf("not ready: %v", st.Reasons())
 	}
-	tree := n.ActorTree()
+	tree := n.Actors.ActorTree()
 	for _, path := range []string{"broker", "broker/controller", "broker/partition/orders-1"} {
 		if _, ok := tree.Find(path); !ok {
 			t.Errorf("the tree has no %s", path)
@@ -251,10 +251,10 @@ func TestStatusAndTheTreeShowTopicsAndTheirActors(t *testing.T) {
 func TestANodeWithoutAPortServesNoTopics(t *testing.T) {
 	n := withKafka(t, t.TempDir(), func(c *config.Node) { c.Kafka.Listen = "" })
 	defer stop(t, n)
-	if n.KafkaAddr() != "" || n.ClusterID() != "" || n.Broker() != nil || n.Status().Kafka != nil {
+	if n.KafkaAddr() != "" || n.Cluster.ClusterID() != "" || n.Cluster.Broker() != nil || n.Reporter.Status().Kafka != nil {
 		t.Error("a broker runs")
 	}
-	if _, ok := n.ActorTree().Find("broker"); ok {
+	if _, ok := n.Actors.ActorTree().Find("broker"); ok {
 		t.Error("the tree has a broker")
 	}
 }
@@ -318,13 +318,13 @@ func TestTopicsOfATopologyAreMadeAndChangedAndNeverShrunk(t *testing.T) {
 	n := withKafka(t, t.TempDir())
 	defer stop(t, n)
 	deploy := func(text string) (string, error) {
-		plan, err := n.Deploy(soon(t), topicFile(t, text))
+		plan, err := n.Agents.Deploy(soon(t), topicFile(t, text))
 		return plan.String(), err
 	}
 	if plan, err := deploy("topics: {orders: {partitions: 3, configs: {retention.ms: 1000, cleanup.policy: [compact, delete]}}, plain: }"); err != nil || plan != "+2 ~0 -0 =0" {
 		t.Fatal(plan, err)
 	}
-	image := n.Broker().Controller().Image
+	image := n.Cluster.Broker().Controller().Image
 	orders, _ := image().Topic("orders")
 	plain, _ := image().Topic("plain")
 	if len(orders.Partitions) != 3 || orders.Configs["retention.ms"] != "1000" || orders.Configs["cleanup.policy"] != "compact,delete" || len(plain.Partitions) != 4 {
@@ -336,7 +336,7 @@ func TestTopicsOfATopologyAreMadeAndChangedAndNeverShrunk(t *testing.T) {
 		t.Fatal(err)
 	}
 	const second = "topics: {orders: {partitions: 5, configs: {cleanup.policy: delete}}}"
-	p, err := n.Plan(topicFile(t, second))
+	p, err := n.Agents.Plan(topicFile(t, second))
 	if err != nil || len(p.Changes) != 2 || p.Changes[0].Why != "3 partitions become 5, cleanup.policy changes, retention.ms changes" {
 		t.Fatalf("plan %+v, %v", p, err)
 	}
@@ -365,7 +365,7 @@ func TestTopicsOfATopologyAreMadeAndChangedAndNeverShrunk(t *testing.T) {
 	}
 	stopped := withKafka(t, t.TempDir(), func(c *config.Node) { c.Kafka.Listen = "" })
 	defer stop(t, stopped)
-	if _, err := stopped.Deploy(soon(t), topicFile(t, second)); !errors.Is(err, admin.ErrBadConfig) || !strings.Contains(err.Error(), "--kafka") {
+	if _, err := stopped.Agents.Deploy(soon(t), topicFile(t, second)); !errors.Is(err, admin.ErrBadConfig) || !strings.Contains(err.Error(), "--kafka") {
 		t.Errorf("topics on a node that serves none: %v", err)
 	}
 }

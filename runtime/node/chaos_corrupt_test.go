@@ -23,17 +23,17 @@ func TestCorruptRecordDamagesTheOnlyCopyOnlyOnRequest(t *testing.T) {
 		}
 	}
 	f := chaos.Fault{Kind: chaos.CorruptRecord, Record: &chaos.Record{Topic: "orders"}}
-	if _, err := n.Chaos().Inject(soon(t), httpauth.Caller{}, f); !errors.Is(err, faults.ErrConflict) {
+	if _, err := n.Chaos.Inject(soon(t), httpauth.Caller{}, f); !errors.Is(err, faults.ErrConflict) {
 		t.Errorf("without acceptLoss: %v, want a refusal", err)
 	}
 	localFaultRead(t, n, 2)
 
 	f.AcceptLoss = true
-	a, err := n.Chaos().Inject(soon(t), httpauth.Caller{}, f)
-	if err != nil || *a.Fault.Record.Offset != 1 || len(n.Faults().List()) > 0 {
-		t.Fatalf("injected %q, %v, and %v are active; want offset 1 and none", a.Summary, err, n.Faults().List())
+	a, err := n.Chaos.Inject(soon(t), httpauth.Caller{}, f)
+	if err != nil || *a.Fault.Record.Offset != 1 || len(n.Faults.List()) > 0 {
+		t.Fatalf("injected %q, %v, and %v are active; want offset 1 and none", a.Summary, err, n.Faults.List())
 	}
-	ref, err := n.Broker().Catalog.Partition(partition.ID{Topic: "orders"})
+	ref, err := n.Cluster.Broker().Catalog.Partition(partition.ID{Topic: "orders"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,12 +28,12 @@ const localFaultQuiet = 300 * time.Millisecond
 func localFaultInject(t *testing.T, n *node.Node, f chaos.Fault) {
 	t.Helper()
 	f.For = chaos.Duration(time.Hour)
-	if _, err := n.Faults().Inject(f.String(), f); err != nil {
+	if _, err := n.Faults.Inject(f.String(), f); err != nil {
 		t.Fatal(err)
 	}
 	if f.Kind == chaos.KillActor {
 		until(t, f.Actor+" is down", func() bool {
-			a, _ := n.InspectActor(f.Actor)
+			a, _ := n.Actors.InspectActor(f.Actor)
 			return a.State == agent.Backoff
 		})
 	}
@@ -47,7 +47,7 @@ func localFaultPipeline(t *testing.T, channel string) (n *node.Node, dir, in str
 	appendLines(t, in, 0, 100)
 	n = start(t, filepath.Join(dir, "data"))
 	deploy(t, n, tailToFile(dir, channel))
-	until(t, "the first lines are committed", func() bool { return n.Status().Ledger.Delivered == 100 })
+	until(t, "the first lines are committed", func() bool { return n.Reporter.Status().Ledger.Delivered == 100 })
 	return n, dir, in
 }
 
@@ -74,16 +74,16 @@ func TestLocalFaultsStopAPipelineAndLoseNothing(t *testing.T) {
 			if got := len(output(t, dir)); got != 100 {
 				t.Errorf("%d lines in the output during the fault, want the first 100", got)
 			}
-			if got := n.Status().Ledger.Delivered; got != 100 {
+			if got := n.Reporter.Status().Ledger.Delivered; got != 100 {
 				t.Errorf("the ledger has %d delivered during the fault, want 100", got)
 			}
-			if got := n.Status().Store.Writable; got != (f.Kind != chaos.FillDisk) {
+			if got := n.Reporter.Status().Store.Writable; got != (f.Kind != chaos.FillDisk) {
 				t.Errorf("the store is writable: %v", got)
 			}
-			if w := n.Status().Warnings; len(w) != 1 || !strings.HasPrefix(w[0].Reason, "injected fault: "+f.WithDefaults().String()) {
+			if w := n.Reporter.Status().Warnings; len(w) != 1 || !strings.HasPrefix(w[0].Reason, "injected fault: "+f.WithDefaults().String()) {
 				t.Errorf("the warnings are %+v, want the fault", w)
 			}
-			n.Faults().Heal("")
+			n.Faults.Heal("")
 			until(t, "the rest is delivered", func() bool { return len(output(t, dir)) >= 200 })
 			eachOnce(t, dir, 200)
 		})
@@ -96,7 +96,7 @@ func TestLocalFaultsDoNotKeepANodeFromDraining(t *testing.T) {
 	n, dir, in := localFaultPipeline(t, "memory")
 	localFaultInject(t, n, chaos.Fault{Kind: chaos.PauseActor, Actor: "agent/a1/sink/k1"})
 	appendLines(t, in, 100, 200)
-	until(t, "the channel holds the rest", func() bool { return n.Status().Ledger.Held == 100 })
+	until(t, "the channel holds the rest", func() bool { return n.Reporter.Status().Ledger.Held == 100 })
 	localFaultInject(t, n, chaos.Fault{Kind: chaos.KillActor, Actor: "agent/a1/source/r1"})
 	localFaultInject(t, n, chaos.Fault{Kind: chaos.PauseActor, Actor: "agent/a1"})
 	localFaultInject(t, n, chaos.Fault{Kind: chaos.SlowDisk, Delay: chaos.Duration(chaos.MaxDelay)})
@@ -119,7 +119,7 @@ a1.sinkgroups.g1.processor.priority.k1 = 10
 a1.sinkgroups.g1.processor.priority.k2 = 5
 `))
 	for actor, want := range map[string]error{"agent/a1/sink/k3": faults.ErrNoTarget, "agent/a1/channel/c1": faults.ErrInvalid} {
-		if _, err := n.Faults().Inject("x", chaos.Fault{Kind: chaos.FailSink, Actor: actor}); !errors.Is(err, want) {
+		if _, err := n.Faults.Inject("x", chaos.Fault{Kind: chaos.FailSink, Actor: actor}); !errors.Is(err, want) {
 			t.Errorf("fail-sink %s: %v, want %v", actor, err, want)
 		}
 	}
@@ -143,10 +143,10 @@ func TestLocalFaultsFailSomeDeliveries(t *testing.T) {
 	until(t, "deliveries both fail and succeed", func() bool {
 		appendLines(t, filepath.Join(dir, "in", "app.log"), lines, lines+100)
 		lines += 100
-		counts := n.Status().Agents[0].Sinks[0].Counts
+		counts := n.Reporter.Status().Agents[0].Sinks[0].Counts
 		return counts.EventWriteFail > 0 && counts.EventDrainSuccess > 0
 	})
-	n.Faults().Heal("")
+	n.Faults.Heal("")
 	until(t, "all is delivered", func() bool { return len(linesBelow(t, dir, "k1")) >= lines })
 	wantLines(t, "k1", linesBelow(t, dir, "k1"), lines)
 }
@@ -198,8 +198,8 @@ func TestLocalFaultsHoldUpAProducerAndLoseNothing(t *testing.T) {
 				t.Fatalf("the produce ended during the fault: %v", err)
 			case <-time.After(localFaultQuiet):
 			}
-			n.Status() // must not wait for the actor
-			n.Faults().Heal("")
+			n.Reporter.Status() // must not wait for the actor
+			n.Faults.Heal("")
 			if err := <-acked; err != nil {
 				t.Fatal(err)
 			}
@@ -218,7 +218,7 @@ func TestLocalFaultsReachEveryActorOfABroker(t *testing.T) {
 		t.Fatal(err)
 	}
 	var paths []string
-	n.ActorTree().Walk(func(a admin.ActorNode, _ int) {
+	n.Actors.ActorTree().Walk(func(a admin.ActorNode, _ int) {
 		if strings.HasPrefix(a.Path, "broker/") && a.Client == nil {
 			paths = append(paths, a.Path)
 		}
@@ -226,7 +226,7 @@ func TestLocalFaultsReachEveryActorOfABroker(t *testing.T) {
 	for _, path := range paths {
 		for _, kind := range []chaos.Kind{chaos.PauseActor, chaos.KillActor} {
 			localFaultInject(t, n, chaos.Fault{Kind: kind, Actor: path})
-			n.Faults().Heal("")
+			n.Faults.Heal("")
 		}
 	}
 	localFaultInject(t, n, chaos.Fault{Kind: chaos.PauseActor, Actor: "broker/metadata-reconciler"})
@@ -234,10 +234,10 @@ func TestLocalFaultsReachEveryActorOfABroker(t *testing.T) {
 	client(t, n, kgo.AllowAutoTopicCreation(), kgo.MetadataMinAge(50*time.Millisecond), kgo.UnknownTopicRetries(-1)).
 		Produce(soon(t), &kgo.Record{Topic: "later"}, func(_ *kgo.Record, err error) { produced <- err })
 	<-time.After(localFaultQuiet)
-	if _, err := n.InspectActor("broker/partition/later-0"); err == nil {
+	if _, err := n.Actors.InspectActor("broker/partition/later-0"); err == nil {
 		t.Error("the paused reconciler started a partition")
 	}
-	n.Faults().Heal("")
+	n.Faults.Heal("")
 	if err := <-produced; err != nil {
 		t.Error(err)
 	}
@@ -246,7 +246,7 @@ func TestLocalFaultsReachEveryActorOfABroker(t *testing.T) {
 func TestLocalFaultsShiftTheLogAppendTime(t *testing.T) {
 	t.Parallel()
 	n := localFaultBroker(t, map[string]*string{"message.timestamp.type": new("LogAppendTime"), "retention.ms": new("3600000")})
-	_, err := n.Faults().Inject("x", chaos.Fault{Kind: chaos.ShiftClock, Offset: chaos.Duration(-time.Hour)})
+	_, err := n.Faults.Inject("x", chaos.Fault{Kind: chaos.ShiftClock, Offset: chaos.Duration(-time.Hour)})
 	if !errors.Is(err, faults.ErrInvalid) || !strings.Contains(err.Error(), "retention.ms of topic orders is 1h") {
 		t.Errorf("a shift back by the whole retention: %v", err)
 	}
@@ -259,7 +259,7 @@ func TestLocalFaultsShiftTheLogAppendTime(t *testing.T) {
 		if err := producer.ProduceSync(soon(t), kgo.StringRecord("x")).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
-		n.Faults().Heal("")
+		n.Faults.Heal("")
 	}
 	for i, r := range localFaultRead(t, n, len(offsets)) {
 		if got := time.Until(r.Timestamp); (got - offsets[i]).Abs() > 5*time.Minute {
@@ -283,7 +283,7 @@ a1.sinks.k1.type = hdfs
 a1.sinks.k1.hdfs.path = file://%s/out/%%s
 a1.sinks.k1.hdfs.useLocalTimeStamp = %v
 `, dir, local))
-		until(t, "the line is delivered", func() bool { return n.Status().Ledger.Delivered == 1 })
+		until(t, "the line is delivered", func() bool { return n.Reporter.Status().Ledger.Delivered == 1 })
 		stop(t, n)
 		folders, err := os.ReadDir(filepath.Join(dir, "out"))
 		if err != nil || len(folders) != 1 {
@@ -300,7 +300,7 @@ func TestLocalFaultsHaveNoFaultPointsWithoutAllowChaos(t *testing.T) {
 	t.Parallel()
 	n := withKafka(t, filepath.Join(t.TempDir(), "data"))
 	defer stop(t, n)
-	if _, err := n.Faults().Inject("x", chaos.Fault{Kind: chaos.FillDisk}); err == nil || !n.Status().Store.Writable {
+	if _, err := n.Faults.Inject("x", chaos.Fault{Kind: chaos.FillDisk}); err == nil || !n.Reporter.Status().Store.Writable {
 		t.Errorf("fill-disk without --allow-chaos: %v", err)
 	}
 }

@@ -21,13 +21,13 @@ func TestTopicsHaveAsManyReplicasByDefaultWhoeverLeads(t *testing.T) {
 	one := member(t, "n1", t.TempDir())
 	defer stop(t, one)
 	two := withKafka(t, t.TempDir(), func(c *config.Node) {
-		c.Name, c.Cluster = "n2", config.Cluster{Listen: "127.0.0.1:0", Routes: []string{"nats://" + one.ClusterAddr()}}
+		c.Name, c.Cluster = "n2", config.Cluster{Listen: "127.0.0.1:0", Routes: []string{"nats://" + one.Cluster.ClusterAddr()}}
 	})
 	defer stop(t, two)
-	if err := two.Drain(soon(t), admin.DrainNode{Node: "n1", Remove: true}); err != nil {
+	if err := two.ClusterAdmin.Drain(soon(t), admin.DrainNode{Node: "n1", Remove: true}); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the node that joined leads the metadata", func() bool { return two.Broker().Leaders.ControllerNode() == 2 })
+	until(t, "the node that joined leads the metadata", func() bool { return two.Cluster.Broker().Leaders.ControllerNode() == 2 })
 	asks := kadm.NewClient(client(t, two))
 	made, err := asks.CreateTopic(soon(t), 1, -1, nil, "orders")
 	if err != nil || made.ReplicationFactor != 1 {
@@ -48,11 +48,11 @@ func TestTopicsHaveAsManyReplicasByDefaultWhoeverLeads(t *testing.T) {
 func TestANodeThatLostItsDirectorySaysWhatToDoWhereNobodyCanTakeItIn(t *testing.T) {
 	tier.Long(t)
 	one := member(t, "n1", t.TempDir())
-	two := member(t, "n2", t.TempDir(), "nats://"+one.ClusterAddr())
+	two := member(t, "n2", t.TempDir(), "nats://"+one.Cluster.ClusterAddr())
 	defer stop(t, two)
 	stop(t, one)
 	again, err := node.Open(node.Options{
-		Config: config.Node{Name: "n1", Dir: t.TempDir(), Flush: "always", Cluster: config.Cluster{Listen: "127.0.0.1:0", Routes: []string{"nats://" + two.ClusterAddr()}}},
+		Config: config.Node{Name: "n1", Dir: t.TempDir(), Flush: "always", Cluster: config.Cluster{Listen: "127.0.0.1:0", Routes: []string{"nats://" + two.Cluster.ClusterAddr()}}},
 		Log:    slog.New(slog.NewTextHandler(testLog{t}, nil)),
 	})
 	if err != nil {
@@ -60,7 +60,7 @@ func TestANodeThatLostItsDirectorySaysWhatToDoWhereNobodyCanTakeItIn(t *testing.
 	}
 	defer stop(t, again)
 	go again.Serve(t.Context()) // it does not
-	until(t, "it says how the cluster goes on", func() bool { return strings.Contains(again.Status().Waiting, "sluice cluster recover") })
+	until(t, "it says how the cluster goes on", func() bool { return strings.Contains(again.Reporter.Status().Waiting, "sluice cluster recover") })
 }
 
 // Commands compare the host's name with that of the node that they asked.
@@ -72,12 +72,12 @@ func TestAStandaloneNodeHostsAgentsUnderItsName(t *testing.T) {
 	for _, placement := range []string{"", "node=n1", "node=1"} {
 		top := topology(t, conf)
 		top.Agents[0].Placement.Text = placement
-		if _, err := n.Registry().Commit(soon(t), top, conf); err != nil {
+		if _, err := n.Agents.Registry().Commit(soon(t), top, conf); err != nil {
 			t.Fatalf("placement %q: %v", placement, err)
 		}
 		var hosts []deploys.Host
 		until(t, "the agent is assigned", func() bool {
-			hosts = n.Registry().Shares()[0].Nodes["a1"]
+			hosts = n.Agents.Registry().Shares()[0].Nodes["a1"]
 			return len(hosts) > 0
 		})
 		if hosts[0].Name != "n1" {
@@ -90,7 +90,7 @@ func TestADrainThatNamesNoNodeIsRefused(t *testing.T) {
 	tier.Medium(t)
 	n := withKafka(t, t.TempDir())
 	defer stop(t, n)
-	if err := n.Drain(soon(t), admin.DrainNode{}); !errors.Is(err, admin.ErrNotFound) {
+	if err := n.ClusterAdmin.Drain(soon(t), admin.DrainNode{}); !errors.Is(err, admin.ErrNotFound) {
 		t.Errorf("got %v; want %v", err, admin.ErrNotFound)
 	}
 }

@@ -31,7 +31,7 @@ func TestAFounderWithoutRoutesOnAnEmptyDirectoryCreatesNoSecondCluster(t *testin
 	tier.Long(t)
 	t.Parallel()
 	one := member(t, "n1", t.TempDir())
-	address := one.ClusterAddr()
+	address := one.Cluster.ClusterAddr()
 	defer stop(t, member(t, "n2", t.TempDir(), "nats://"+address))
 	stop(t, one)
 	n, err := node.Open(node.Options{Config: config.Node{
@@ -44,7 +44,7 @@ func TestAFounderWithoutRoutesOnAnEmptyDirectoryCreatesNoSecondCluster(t *testin
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
 	defer cancel()
 	if n.Serve(ctx) == nil {
-		t.Errorf("it serves as cluster %s", n.ClusterID())
+		t.Errorf("it serves as cluster %s", n.Cluster.ClusterID())
 	}
 }
 
@@ -62,7 +62,7 @@ func TestASoleVoterOnACopiedOrRepairedDirectoryWaitsForAnOperator(t *testing.T) 
 		t.Fatal(err)
 	}
 	one := member(t, "n1", moved) // a rename is no copy
-	route := "nats://" + one.ClusterAddr()
+	route := "nats://" + one.Cluster.ClusterAddr()
 	stop(t, one)
 	changeStore(t, moved, func(s *persistence.Store) error {
 		return s.Do(&persistence.Write{Sets: []persistence.KV{{Key: persistence.RepairedKey(), Value: []byte{1}}}})
@@ -78,7 +78,7 @@ func TestASoleVoterOnACopiedOrRepairedDirectoryWaitsForAnOperator(t *testing.T) 
 		ctx, cancel := context.WithCancel(soon(t))
 		served := make(chan error, 1)
 		go func() { served <- n.Serve(ctx) }()
-		for !strings.Contains(n.Status().Waiting, "--as-is") {
+		for !strings.Contains(n.Reporter.Status().Waiting, "--as-is") {
 			select {
 			case err := <-served:
 				t.Fatalf("%s: the start ended with %v, want it to wait and say why", dir, err)

@@ -394,7 +394,7 @@ func (d deployments) Released(ctx context.Context, s deploy.Share) error {
 
 // held is how many events an agent of this node has yet to deliver; 0 if that is unknown.
 func (h *agentHost) held(agent string) (events int64) {
-	if a, runs := h.agent(agent); runs {
+	if a, runs := h.Agent(agent); runs {
 		events, _ = a.Held()
 	}
 	return events
@@ -402,7 +402,7 @@ func (h *agentHost) held(agent string) (events int64) {
 
 // emptied says whether an agent takes nothing new and has delivered all it held.
 func (h *agentHost) emptied(agent string) bool {
-	a, runs := h.agent(agent)
+	a, runs := h.Agent(agent)
 	if !runs || len(a.Definition().Sources) > 0 {
 		return false
 	}

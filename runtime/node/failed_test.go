@@ -23,12 +23,12 @@ func TestANodeIsNotReadyWhileOneOfItsServicesIsFailed(t *testing.T) {
 		c.AllowChaos, c.Audit.Log, c.Scrub.Interval = true, config.AuditPath(dir), time.Hour
 	})
 	defer stop(t, n)
-	d := deploys.NewDeployments(n, nil, "", slog.New(slog.DiscardHandler))
+	d := deploys.NewDeployments(n.Agents, nil, "", slog.New(slog.DiscardHandler))
 	if err := d.Restore(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	defer d.Close()
-	until(t, "the node is ready", func() bool { return n.Status().Ready() })
+	until(t, "the node is ready", func() bool { return n.Reporter.Status().Ready() })
 	for _, path := range []string{"broker/metadata-reconciler", "deploy-reconciler", "audit-writer", "scrub", "watchdog", "broker/share/groups"} {
 		failAndRestart(t, n, path)
 	}
@@ -37,21 +37,21 @@ func TestANodeIsNotReadyWhileOneOfItsServicesIsFailed(t *testing.T) {
 func failAndRestart(t *testing.T, n *node.Node, path string) {
 	t.Helper()
 	until(t, "the supervisor gives up on "+path, func() bool {
-		_ = n.KillActor(path) // refused once it is FAILED
-		actor, _ := n.ActorTree().Find(path)
+		_ = n.Actors.KillActor(path) // refused once it is FAILED
+		actor, _ := n.Actors.ActorTree().Find(path)
 		return actor.State == agent.Failed
 	})
-	if s := n.Status(); s.Ready() || !strings.Contains(s.Reasons()[0].Reason, path) {
+	if s := n.Reporter.Status(); s.Ready() || !strings.Contains(s.Reasons()[0].Reason, path) {
 		t.Errorf("ready: %v, for %v; want %s named", s.Ready(), s.Reasons(), path)
 	}
-	if s, err := n.Cluster(); err != nil || !strings.Contains(strings.Join(s.Problems(), "\n"), path) {
+	if s, err := n.ClusterAdmin.Cluster(); err != nil || !strings.Contains(strings.Join(s.Problems(), "\n"), path) {
 		t.Errorf("cluster health reports %q, %v; want %s named", s.Problems(), err, path)
 	}
-	if got := n.Problems(); !slices.ContainsFunc(got, func(p admin.NodeProblem) bool { return p.NeedsRestart }) {
+	if got := n.Reporter.Problems(); !slices.ContainsFunc(got, func(p admin.NodeProblem) bool { return p.NeedsRestart }) {
 		t.Errorf("with %s FAILED, none of %+v needs a restart", path, got)
 	}
-	if err := n.RestartActor(path); err != nil {
+	if err := n.Actors.RestartActor(path); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the node is ready again", func() bool { return n.Status().Ready() })
+	until(t, "the node is ready again", func() bool { return n.Reporter.Status().Ready() })
 }

@@ -163,8 +163,8 @@ func (t agentTopics) Topic(ctx context.Context, name string) (producer.Topic, er
 // missing returns the ACL that id lacks for op on a topic, by the Kafka API's rules; nil if none.
 func (t *topics) missing(id inprocess.Identity, op acl.Operation, topic string) *denial.Missing {
 	client, resource := aclClient(id), acl.Resource{Type: acl.Topic, Name: topic}
-	if t.security.authorizer.Allowed(client, op, resource) ||
-		op == acl.Create && t.security.authorizer.Allowed(client, op, acl.Resource{Type: acl.Cluster, Name: acl.ClusterName}) {
+	if t.security.Authorizer.Allowed(client, op, resource) ||
+		op == acl.Create && t.security.Authorizer.Allowed(client, op, acl.Resource{Type: acl.Cluster, Name: acl.ClusterName}) {
 		return nil
 	}
 	return &denial.Missing{Principal: client.Principal, Operation: op, Resource: resource}

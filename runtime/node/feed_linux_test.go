@@ -25,7 +25,7 @@ func TestAgentsReachANodeThatAdvertisesTheSamePortOnLoopback(t *testing.T) {
 			_, port, _ := net.SplitHostPort(one.KafkaAddr())
 			two := withKafka(t, t.TempDir(), func(c *config.Node) {
 				c.Name, c.Kafka.Advertise = "n2", "127.0.1.2:"+port
-				c.Cluster = config.Cluster{Listen: "127.0.0.1:0", Routes: []string{"nats://" + one.ClusterAddr()}}
+				c.Cluster = config.Cluster{Listen: "127.0.0.1:0", Routes: []string{"nats://" + one.Cluster.ClusterAddr()}}
 				if host != "0.0.0.0" {
 					c.Kafka.Listen = c.Kafka.Advertise
 				}
@@ -33,7 +33,7 @@ func TestAgentsReachANodeThatAdvertisesTheSamePortOnLoopback(t *testing.T) {
 			defer stop(t, two)
 			defer stop(t, one)
 			lines := controller.NewTopic{Name: "lines", Partitions: -1, Factor: -1, Replicas: map[int32][]int32{0: {2}}}
-			if made, err := one.Broker().Controller().CreateTopics(soon(t), []controller.NewTopic{lines}, false); err != nil || made[0].Err != nil {
+			if made, err := one.Cluster.Broker().Controller().CreateTopics(soon(t), []controller.NewTopic{lines}, false); err != nil || made[0].Err != nil {
 				t.Fatal(err, made)
 			}
 			dir := place(t)

@@ -31,9 +31,9 @@ func noError(t *testing.T, errs ...error) {
 
 func awaitAgents(t *testing.T, n *node.Node, want int) {
 	t.Helper()
-	for ctx := soon(t); len(n.Status().Agents) != want; {
+	for ctx := soon(t); len(n.Reporter.Status().Agents) != want; {
 		if !backoff.Sleep(ctx, 10*time.Millisecond) {
-			t.Fatalf("%d agents run, want %d", len(n.Status().Agents), want)
+			t.Fatalf("%d agents run, want %d", len(n.Reporter.Status().Agents), want)
 		}
 	}
 }
@@ -55,28 +55,28 @@ func TestAFenceStopsClientsAndTopologiesUntilItIsLifted(t *testing.T) {
 	n := withOrders(t, t.TempDir())
 	defer stop(t, n)
 	fence := func(kind lineage.FenceKind) {
-		noError(t, n.Broker().Controller().SetFence(soon(t), lineage.Fence{Kind: kind, Why: "west is ahead"}))
+		noError(t, n.Cluster.Broker().Controller().SetFence(soon(t), lineage.Fence{Kind: kind, Why: "west is ahead"}))
 	}
 	local := topology(t, tailToFile(place(t), "file"))
-	_, err := n.Deploy(soon(t), local)
+	_, err := n.Agents.Deploy(soon(t), local)
 	noError(t, err)
 
 	fence(lineage.Superseded)
 	awaitAgents(t, n, 0)
-	if err := produceOrder(t, client(t, n)); !errors.Is(err, kerr.PolicyViolation) || n.Status().Ready() {
-		t.Errorf("superseded: produce: %v; ready: %v", err, n.Status().Ready())
+	if err := produceOrder(t, client(t, n)); !errors.Is(err, kerr.PolicyViolation) || n.Reporter.Status().Ready() {
+		t.Errorf("superseded: produce: %v; ready: %v", err, n.Reporter.Status().Ready())
 	}
-	if _, err := n.Registry().Plan(nil, local); err == nil || !strings.Contains(err.Error(), "west is ahead") {
+	if _, err := n.Agents.Registry().Plan(nil, local); err == nil || !strings.Contains(err.Error(), "west is ahead") {
 		t.Errorf("deploy: %v, want the reason for the fence", err)
 	}
 
 	fence(lineage.Restoring)
-	own, err := n.LocalClients().ForNode()
+	own, err := n.Kafka.LocalClients().ForNode()
 	noError(t, err)
 	defer own.Close()
 	noError(t, produceOrder(t, own))
 	outside := client(t, n).SeedBrokers()[0]
-	orders, _ := n.Broker().Controller().Image().Topic("orders")
+	orders, _ := n.Cluster.Broker().Controller().Image().Topic("orders")
 	fetch := kmsg.NewPtrFetchRequest()
 	fetch.Topics = []kmsg.FetchRequestTopic{{Topic: "orders", TopicID: orders.ID, Partitions: []kmsg.FetchRequestTopicPartition{{FetchOffset: 1000, CurrentLeaderEpoch: -1}}}}
 	fetched, err := fetch.RequestWith(soon(t), outside)
@@ -104,13 +104,13 @@ func TestARestoreBeginsOneGeneration(t *testing.T) {
 	noError(t, err)
 	for range 2 {
 		n := withKafka(t, dir)
-		image := n.Broker().Controller().Image()
+		image := n.Cluster.Broker().Controller().Image()
 		if g := image.Lineage().Current(); g.Number != 2 || !g.Branch.Equal(summary.Taken) || image.Fence().Kind != lineage.Rehearsal {
 			t.Errorf("%v, branched at %v, with fence %q; want a rehearsal in generation 2 from %v", g, g.Branch, image.Fence().Kind, summary.Taken)
 		}
-		_, err := n.Deploy(soon(t), topology(t, tailToFile(place(t), "file")))
+		_, err := n.Agents.Deploy(soon(t), topology(t, tailToFile(place(t), "file")))
 		noError(t, err, produceOrder(t, client(t, n)))
-		if s := n.Status(); len(s.Agents) > 0 || !s.Ready() {
+		if s := n.Reporter.Status(); len(s.Agents) > 0 || !s.Ready() {
 			t.Errorf("the rehearsal runs %d agents, or is not ready: %v", len(s.Agents), s.Reasons())
 		}
 		stop(t, n)

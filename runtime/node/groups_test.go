@@ -81,7 +81,7 @@ func makeOut(t *testing.T, dir string, sinks ...string) {
 
 func deploy(t *testing.T, n *node.Node, conf string) {
 	t.Helper()
-	if _, err := n.Deploy(t.Context(), topology(t, conf)); err != nil {
+	if _, err := n.Agents.Deploy(t.Context(), topology(t, conf)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -129,7 +129,7 @@ a1.sources.r1.selector.policy = random
 `))
 	both := func() []string { return append(linesBelow(t, dir, "k1"), linesBelow(t, dir, "k2")...) }
 	until(t, "all lines delivered", func() bool { return len(both()) >= 1000 })
-	until(t, "a ledger that balances", func() bool { l := n.Status().Ledger; return l.Unaccounted == 0 && l.Held == 0 })
+	until(t, "a ledger that balances", func() bool { l := n.Reporter.Status().Ledger; return l.Unaccounted == 0 && l.Held == 0 })
 	stop(t, n)
 	wantLines(t, "both sinks", both(), 1000)
 	for _, k := range []string{"k1", "k2"} {
@@ -159,8 +159,8 @@ a1.sources.r1.selector.default = c2
 	until(t, "all lines at the required channel's sink", func() bool { return len(linesBelow(t, dir, "k1")) >= 1000 })
 	until(t, "all lines at the optional channel's sink that works", func() bool { return len(linesBelow(t, dir, "k3")) >= 1000 })
 	until(t, "the full channel's share counted as dropped", func() bool {
-		l := n.Status().Ledger
-		dropped := n.Status().Agents[0].Sources[0].Dropped["optional channel c2"]
+		l := n.Reporter.Status().Ledger
+		dropped := n.Reporter.Status().Agents[0].Sources[0].Dropped["optional channel c2"]
 		return l.Unaccounted == 0 && dropped == 900 && l.Held == 100 && l.Delivered == 2000
 	})
 	stop(t, n)
@@ -170,7 +170,7 @@ a1.sources.r1.selector.default = c2
 
 // reasons are what /readyz?verbose says of a sink.
 func reasons(n *node.Node, sink string) (all []admin.Reason) {
-	for _, r := range n.Status().Reasons() {
+	for _, r := range n.Reporter.Status().Reasons() {
 		if r.Part == "agent/a1/sink/"+sink {
 			all = append(all, r)
 		}
@@ -190,7 +190,7 @@ func TestASinkWithoutItsDirectorySaysSoBeforeTheFirstRecord(t *testing.T) {
 		return len(r) == 1 && r[0].State == agent.Backoff && r[0].Blocks && strings.Contains(r[0].Reason, missing)
 	})
 	makeOut(t, dir, "k1")
-	until(t, "no reason any more", func() bool { return len(reasons(n, "k1")) == 0 && n.Status().Ready() })
+	until(t, "no reason any more", func() bool { return len(reasons(n, "k1")) == 0 && n.Reporter.Status().Ready() })
 }
 
 func TestADeadMemberOfAGroupShowsItsReasonWhileTheOthersGoOn(t *testing.T) {
@@ -213,8 +213,8 @@ a1.sinkgroups.g1.processor.type = `+processor+"\n"))
 			if len(r) != 1 || r[0].State != agent.Backoff || r[0].Blocks || !strings.Contains(r[0].Reason, "out/k1") || r[0].Since.IsZero() {
 				t.Errorf("of the dead member: %+v, want BACKOFF with its own reason, which does not block", r)
 			}
-			if r := reasons(n, "k2"); len(r) != 0 || !n.Status().Ready() {
-				t.Errorf("of the other: %+v, ready %v; want nothing and true", r, n.Status().Ready())
+			if r := reasons(n, "k2"); len(r) != 0 || !n.Reporter.Status().Ready() {
+				t.Errorf("of the other: %+v, ready %v; want nothing and true", r, n.Reporter.Status().Ready())
 			}
 			makeOut(t, dir, "k1")
 			until(t, "no reason any more", func() bool {

@@ -30,8 +30,8 @@ func (r *reporter) problems() []broker.Problem {
 	return append(broker.ActorProblems(r.env.tree.Problems()), broker.StoreProblems(r.env.store)...)
 }
 
-// liveness returns the problems of Status, without a fence. Unlike Status it does not touch the disk.
-func (r *reporter) liveness() []admin.NodeProblem { return nodeProblems(r.problems()) }
+// Problems returns the problems of Status, without a fence. Unlike Status it does not touch the disk.
+func (r *reporter) Problems() []admin.NodeProblem { return nodeProblems(r.problems()) }
 
 // nodeProblems takes the problems of one node.
 func nodeProblems(problems []broker.Problem) (list []admin.NodeProblem) {

@@ -12,8 +12,8 @@ func newLinks(ks *kafkaService) *link.Service {
 	memory := linkmem.New(ks.memory.Links())
 	memory.MakeRoom = ks.memory.MakeRoomForLinks
 	return link.New(link.Env{
-		Broker: ks.cluster.Broker, Clients: ks.LocalClients(), Peers: ks.peers, Store: ks.env.store, Tree: ks.env.tree, Log: ks.env.Log,
-		Standbys: ks.standbys, CheckStore: ks.tiering.CheckPrimaryGone, Memory: memory,
+		Broker: ks.cluster.Broker, Clients: ks.LocalClients(), Peers: ks.Peers, Store: ks.env.store, Tree: ks.env.tree, Log: ks.env.Log,
+		Standbys: ks.standbys, CheckStore: ks.Tiering.CheckPrimaryGone, Memory: memory,
 	})
 }
 

@@ -10,9 +10,11 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/kafka/brokerid"
+	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/inprocess"
 	"github.com/sluicehq/sluice/runtime/internal/localclient"
+	"github.com/sluicehq/sluice/runtime/internal/registry/hosted"
 	"github.com/sluicehq/sluice/runtime/kafka"
 )
 
@@ -76,4 +78,9 @@ func (ks *kafkaService) dialAs(address string, id inprocess.Identity) (net.Conn,
 	client, end := inprocess.Pipe()
 	tunnel.Join(end, brokers[at].Node, func() []byte { return greeting })
 	return client, nil
+}
+
+// Schemas returns the node's schema registry and its decoder.
+func (ks *kafkaService) Schemas() (*hosted.Registry, *schema.Decoder) {
+	return ks.schemas.registry, ks.schemas.decoder
 }

@@ -16,11 +16,11 @@ func TestALocalClientDoesNotWaitForANodeThatIsDown(t *testing.T) {
 	one := member(t, "n1", t.TempDir())
 	defer stop(t, one)
 	two := withKafka(t, t.TempDir(), func(c *config.Node) {
-		c.Name, c.Cluster = "n2", config.Cluster{Listen: "127.0.0.1:0", Routes: []string{"nats://" + one.ClusterAddr()}}
+		c.Name, c.Cluster = "n2", config.Cluster{Listen: "127.0.0.1:0", Routes: []string{"nats://" + one.Cluster.ClusterAddr()}}
 	})
-	advertised := two.Broker().Controller().Image().Brokers[1]
+	advertised := two.Cluster.Broker().Controller().Image().Brokers[1]
 	dial := func() error {
-		conn, err := one.LocalClients().Dial(net.JoinHostPort(advertised.Host, fmt.Sprint(advertised.Port)), inprocess.Identity{Node: true})
+		conn, err := one.Kafka.LocalClients().Dial(net.JoinHostPort(advertised.Host, fmt.Sprint(advertised.Port)), inprocess.Identity{Node: true})
 		if err != nil {
 			return err
 		}

@@ -126,7 +126,7 @@ func (sec *nodeSecurity) clusterTLS(o *transport.NATS) error {
 	if c.KeystoreOf != "" {
 		peers, between, err := peerTLS(sec.config)
 		if err == nil {
-			sec.certs.Add("cluster", peers)
+			sec.Certs.Add("cluster", peers)
 			o.TLS, o.Recheck = between, peers.Recheck()
 		}
 		return err
@@ -138,7 +138,7 @@ func (sec *nodeSecurity) clusterTLS(o *transport.NATS) error {
 	if err != nil {
 		return err
 	}
-	sec.certs.Add("cluster", cluster)
+	sec.Certs.Add("cluster", cluster)
 	o.TLS, o.Recheck = cluster.Config(peerAddresses(c)), cluster.Recheck()
 	return nil
 }

@@ -25,16 +25,16 @@ func TestAStoreOfAnotherClusterIsRefusedBeforeItServes(t *testing.T) {
 		{"a member", func(dir string) {
 			first := member(t, "n3", t.TempDir())
 			defer stop(t, first)
-			stop(t, member(t, "n2", dir, "nats://"+first.ClusterAddr()))
+			stop(t, member(t, "n2", dir, "nats://"+first.Cluster.ClusterAddr()))
 		}},
 	} {
 		t.Run(c.was, func(t *testing.T) {
 			dir := t.TempDir()
 			c.fill(dir)
-			refused := func() uint64 { return one.Traffic(t.Context()).Refused["other cluster"] }
+			refused := func() uint64 { return one.Reporter.Traffic(t.Context()).Refused["other cluster"] }
 			before := refused()
 			two, err := node.Open(node.Options{
-				Config: config.Node{Name: "n2", Dir: dir, Flush: "always", Cluster: config.Cluster{Listen: "127.0.0.1:0", Routes: []string{"nats://" + one.ClusterAddr()}}},
+				Config: config.Node{Name: "n2", Dir: dir, Flush: "always", Cluster: config.Cluster{Listen: "127.0.0.1:0", Routes: []string{"nats://" + one.Cluster.ClusterAddr()}}},
 				Log:    slog.New(slog.NewTextHandler(testLog{t}, nil)),
 			})
 			if err != nil {

@@ -36,10 +36,10 @@ func TestANewNodeCreatesNoClusterWhileNATSIsAway(t *testing.T) {
 	defer stop(t, n)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second) // longer than it looks for others
 	defer cancel()
-	if err := n.Serve(ctx); !errors.Is(err, context.DeadlineExceeded) || n.ClusterID() != "" {
-		t.Errorf("Serve returned %v with cluster %q, want it still waiting", err, n.ClusterID())
+	if err := n.Serve(ctx); !errors.Is(err, context.DeadlineExceeded) || n.Cluster.ClusterID() != "" {
+		t.Errorf("Serve returned %v with cluster %q, want it still waiting", err, n.Cluster.ClusterID())
 	}
-	if s := n.Status(); s.Ready() || !strings.Contains(s.Waiting, "NATS server at nats://"+l.Addr().String()) {
+	if s := n.Reporter.Status(); s.Ready() || !strings.Contains(s.Waiting, "NATS server at nats://"+l.Addr().String()) {
 		t.Errorf("ready %t, waiting for %q; want the NATS server named", s.Ready(), s.Waiting)
 	}
 }

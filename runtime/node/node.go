@@ -49,25 +49,30 @@ type Options struct {
 }
 
 // Node runs agents over one store. It only joins, starts and stops its parts: it has no lock, no
-// field changes after Open, and a part refers only to those above it in this list.
+// field changes after Open, and a part refers only to those above it in this list. The parts are
+// exported for sluice's own packages, and may change.
 type Node struct {
 	env          *environment
-	cluster      *membership
-	security     *nodeSecurity
+	Store        *persistence.Store
+	Cluster      *membership
+	Security     *nodeSecurity
 	controller   *controllerPort
-	kafka        *kafkaService
-	agents       *agentHost
-	faults       *faults.Registry
-	chaos        *faults.Cluster
-	links        *link.Service
-	balancer     *balance.Service
-	clusterAdmin clusterAdmin
-	actors       actorView
-	reporter     *reporter
+	Kafka        *kafkaService
+	Agents       *agentHost
+	Faults       *faults.Registry // those injected into this node
+	Chaos        *faults.Cluster
+	Links        *link.Service
+	Balancer     *balance.Service
+	ClusterAdmin clusterAdmin
+	Actors       actorView
+	Reporter     *reporter
 	background   background
 	// forClients run for as long as clients are served.
 	forClients background
 }
+
+// KafkaAddr is where the node listens for Kafka's protocol; "" where it does not.
+func (n *Node) KafkaAddr() string { return n.Kafka.KafkaAddr() }
 
 // environment is the settings and resources that the parts share. It does not change after Open.
 type environment struct {
@@ -147,7 +152,7 @@ func Open(o Options) (*Node, error) {
 	cluster := &membership{env: env, rehearsal: broker.IsRehearsal(store)}
 	sec := newSecurity(o.Config, o.Log, aclConfig, cluster)
 	abort := func(err error) (*Node, error) {
-		sec.certs.Close()
+		sec.Certs.Close()
 		return nil, errors.Join(err, cluster.leave(context.Background()), store.Close())
 	}
 	if err := sec.secureAdminAPI(); err != nil {
@@ -172,7 +177,7 @@ func Open(o Options) (*Node, error) {
 	if sec.audit, err = openAudit(o, env.tree); err != nil {
 		return abort(err)
 	}
-	sec.access.Audit = sec.audit
+	sec.Access.Audit = sec.audit
 	if runsBroker(o.Config) {
 		cluster.waiting.Store(new("the node is starting"))
 		if !o.Config.Kafka.NoZeroCopy {
@@ -184,16 +189,16 @@ func Open(o Options) (*Node, error) {
 
 // assemble adds the parts that cannot fail to open.
 func assemble(env *environment, cluster *membership, sec *nodeSecurity, kafka *kafkaService, slowDisk *faults.SlowDisk) *Node {
-	n := &Node{env: env, cluster: cluster, security: sec, kafka: kafka, actors: actorView{env}}
-	n.agents = newAgentHost(env, cluster, &topics{kafka: kafka, cluster: cluster, security: sec}, kafka.schemas, kafka)
-	n.faults, n.chaos = newChaos(env, cluster, n.agents.agent, slowDisk)
-	n.links = newLinks(kafka)
-	n.balancer = balance.New(balance.Env{Broker: cluster.clustered, Store: env.store, Peers: kafka.peers, Log: env.Log})
-	n.clusterAdmin = clusterAdmin{env: env, cluster: cluster, stopping: n.agents.stopping}
+	n := &Node{env: env, Store: env.store, Cluster: cluster, Security: sec, Kafka: kafka, Actors: actorView{env}}
+	n.Agents = newAgentHost(env, cluster, &topics{kafka: kafka, cluster: cluster, security: sec}, kafka.schemas, kafka)
+	n.Faults, n.Chaos = newChaos(env, cluster, n.Agents.Agent, slowDisk)
+	n.Links = newLinks(kafka)
+	n.Balancer = balance.New(balance.Env{Broker: cluster.clustered, Store: env.store, Peers: kafka.Peers, Log: env.Log})
+	n.ClusterAdmin = clusterAdmin{env: env, cluster: cluster, stopping: n.Agents.stopping}
 	scrub := &scrubService{env: env}
-	n.reporter = &reporter{env: env, cluster: cluster, security: sec, kafka: kafka, agents: n.agents, faults: n.chaos.Local, links: n.links, scrub: scrub}
+	n.Reporter = &reporter{env: env, cluster: cluster, security: sec, kafka: kafka, agents: n.Agents, faults: n.Chaos.Local, links: n.Links, scrub: scrub}
 	n.forClients.services = []startFunc{kafka.startTier, kafka.schemas.start}
-	n.background.services = []startFunc{n.reporter.monitorHealth, n.agents.followFence, kafka.startAfterRestore, scrub.start, kafka.tiering.StartScrub, n.links.Start, startBalancer(env, n.balancer)}
+	n.background.services = []startFunc{n.Reporter.monitorHealth, n.Agents.followFence, kafka.startAfterRestore, scrub.start, kafka.Tiering.StartScrub, n.Links.Start, startBalancer(env, n.Balancer)}
 	return n
 }
 
@@ -201,18 +206,18 @@ func assemble(env *environment, cluster *membership, sec *nodeSecurity, kafka *k
 // waits for as many others as are needed, until ctx ends; Status says for whom.
 func (n *Node) Serve(ctx context.Context) error {
 	if runsBroker(n.env.Config) {
-		if err := n.kafka.standbys.Start(ctx, func() error { return n.cluster.startInOwnCluster(ctx, n.kafka.startBroker) }); err != nil {
+		if err := n.Kafka.standbys.Start(ctx, func() error { return n.Cluster.startInOwnCluster(ctx, n.Kafka.startBroker) }); err != nil {
 			return err
 		}
-		if err := n.controller.start(n.kafka); err != nil {
+		if err := n.controller.start(n.Kafka); err != nil {
 			return err
 		}
 	}
 	n.env.saveIncarnation(n.env.store, n.env.Log)
-	n.cluster.waiting.Store(nil)
+	n.Cluster.waiting.Store(nil)
 	n.forClients.start()
 	n.background.start()
-	n.cluster.recordOwner()
+	n.Cluster.recordOwner()
 	return nil
 }
 

@@ -186,7 +186,7 @@ func TestLinesArriveOnceOverEveryChannelAndARestart(t *testing.T) {
 				want := 5000 + 5000*round
 				until(t, fmt.Sprintf("%d lines delivered", want), func() bool { return len(output(t, dir)) >= want })
 				until(t, "a ledger that balances", func() bool {
-					l := n.Status().Ledger
+					l := n.Reporter.Status().Ledger
 					return l.Unaccounted == 0 && l.Held == 0 && l.Delivered == 5000
 				})
 				stop(t, n)
@@ -215,20 +215,20 @@ func TestKilledPartsComeBackAndNothingIsLost(t *testing.T) {
 				var before admin.ActorNode
 				until(t, path+" runs", func() (ok bool) {
 					var err error
-					before, err = n.InspectActor(path)
+					before, err = n.Actors.InspectActor(path)
 					return err == nil && before.State == "RUNNING"
 				})
-				if err := n.KillActor(path); err != nil {
+				if err := n.Actors.KillActor(path); err != nil {
 					t.Fatal(err)
 				}
 				until(t, path+" is back", func() bool {
-					now, err := n.InspectActor(path)
+					now, err := n.Actors.InspectActor(path)
 					return err == nil && now.Restarts > before.Restarts && now.State == "RUNNING"
 				})
 			}
 			until(t, "all lines delivered", func() bool { return len(output(t, dir)) >= sent })
 			until(t, "a ledger that balances", func() bool {
-				l := n.Status().Ledger
+				l := n.Reporter.Status().Ledger
 				return l.Unaccounted == 0 && l.Held == 0
 			})
 			stop(t, n)

@@ -37,7 +37,7 @@ func TestDataDirectoryRefusesAnotherOwner(t *testing.T) {
 	memberDir, standaloneDir := t.TempDir(), t.TempDir()
 	one := member(t, "n1", t.TempDir())
 	defer stop(t, one)
-	route := "nats://" + one.ClusterAddr()
+	route := "nats://" + one.Cluster.ClusterAddr()
 	stop(t, member(t, "n2", memberDir, route))
 	stop(t, withKafka(t, standaloneDir))
 
@@ -109,14 +109,14 @@ func TestStandaloneDirectoryCanBeRenamedAndGrown(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := withKafka(t, dir)
-	if s, err := n.Cluster(); err != nil || len(s.Nodes) != 1 || s.Nodes[0].Name != "n1" || s.Nodes[0].Number != 1 {
+	if s, err := n.ClusterAdmin.Cluster(); err != nil || len(s.Nodes) != 1 || s.Nodes[0].Name != "n1" || s.Nodes[0].Number != 1 {
 		t.Errorf("nodes %+v, %v; want n1 with number 1", s.Nodes, err)
 	}
 	stop(t, n)
 
 	one := member(t, "n1", dir)
 	defer stop(t, one)
-	stop(t, member(t, "n2", t.TempDir(), "nats://"+one.ClusterAddr()))
+	stop(t, member(t, "n2", t.TempDir(), "nats://"+one.Cluster.ClusterAddr()))
 }
 
 func TestDirectoryOfAnotherClusterEndsTheStart(t *testing.T) {
@@ -124,22 +124,22 @@ func TestDirectoryOfAnotherClusterEndsTheStart(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	other := member(t, "n1", t.TempDir())
-	stop(t, member(t, "n3", dir, "nats://"+other.ClusterAddr()))
+	stop(t, member(t, "n3", dir, "nats://"+other.Cluster.ClusterAddr()))
 	stop(t, other)
 
 	one := member(t, "n1", t.TempDir())
 	defer stop(t, one)
-	route := "nats://" + one.ClusterAddr()
+	route := "nats://" + one.Cluster.ClusterAddr()
 	defer stop(t, member(t, "n2", t.TempDir(), route))
 	n, err := node.Open(node.Options{Config: config.Node{Name: "n3", Dir: dir, Flush: "always", Cluster: config.Cluster{Listen: "127.0.0.1:0", Routes: []string{route}}}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer stop(t, n)
-	if err := n.Serve(soon(t)); !errors.Is(err, admin.ErrBadConfig) || !strings.Contains(err.Error(), one.ClusterID()) {
-		t.Errorf("error %v, want a configuration error that names cluster %s", err, one.ClusterID())
+	if err := n.Serve(soon(t)); !errors.Is(err, admin.ErrBadConfig) || !strings.Contains(err.Error(), one.Cluster.ClusterID()) {
+		t.Errorf("error %v, want a configuration error that names cluster %s", err, one.Cluster.ClusterID())
 	}
-	if s, err := one.Cluster(); err != nil || len(s.Nodes) != 2 {
+	if s, err := one.ClusterAdmin.Cluster(); err != nil || len(s.Nodes) != 2 {
 		t.Errorf("the cluster has nodes %+v, %v; want n1 and n2", s.Nodes, err)
 	}
 }

@@ -66,7 +66,7 @@ func (h *agentHost) runOrRestore(ctx context.Context, old, t *topologies.Topolog
 // releaseRenamed stops the running agents of old and next whose state or name passes to another.
 func (h *agentHost) releaseRenamed(ctx context.Context, old, next *topologies.Topology) {
 	for _, a := range slices.Concat(old.Agents, next.Agents) {
-		running, ok := h.agent(a.Name)
+		running, ok := h.Agent(a.Name)
 		if !ok {
 			continue
 		}

@@ -46,8 +46,8 @@ func outsideRegistry(o Options) (*schema.Client, error) {
 
 func newSchemaService(ks *kafkaService, outside *schema.Client) *schemaService {
 	r := hosted.New(hosted.Options{
-		Enabled: ks.env.Config.Registry != "", Outside: outside, Broker: ks.cluster.Broker, Kafka: ks.LocalClients(), Peers: ks.peers,
-		Store: ks.env.store, Tree: ks.env.tree, Authorizer: ks.security.authorizer, Access: ks.security.access, Log: ks.env.Log,
+		Enabled: ks.env.Config.Registry != "", Outside: outside, Broker: ks.cluster.Broker, Kafka: ks.LocalClients(), Peers: ks.Peers,
+		Store: ks.env.store, Tree: ks.env.tree, Authorizer: ks.security.Authorizer, Access: ks.security.Access, Log: ks.env.Log,
 	})
 	client := r.Client(hosted.Node)
 	return &schemaService{r, client, schema.NewDecoderIn(ks.memory.State().Schemas, client, formats.Parse), declared.NewBacklog(client, ks.env.Log), outside != nil}

@@ -20,18 +20,18 @@ import (
 type nodeSecurity struct {
 	config     config.Node
 	log        *slog.Logger
-	certs      *certs.Watcher
+	Certs      *certs.Watcher
 	sasl       sasl.Node
-	authorizer *acl.Authorizer // nil without authorizer.class.name
-	access     *httpauth.Guard
+	Authorizer *acl.Authorizer // nil without authorizer.class.name
+	Access     *httpauth.Guard
 	audit      *audit.Log               // may be nil
 	metadata   func() *controller.Image // returns nil while the node has no broker
 }
 
 func newSecurity(c config.Node, log *slog.Logger, acls acl.Config, cluster *membership) *nodeSecurity {
-	sec := &nodeSecurity{config: c, log: log, certs: certs.NewWatcher(log), sasl: newSASL(cluster.currentMetadata, log), metadata: cluster.metadata}
+	sec := &nodeSecurity{config: c, log: log, Certs: certs.NewWatcher(log), sasl: newSASL(cluster.currentMetadata, log), metadata: cluster.metadata}
 	if acls.Enabled {
-		sec.authorizer = acl.New(acls, cluster.metadata)
+		sec.Authorizer = acl.New(acls, cluster.metadata)
 	}
 	return sec
 }
@@ -51,12 +51,12 @@ func (sec *nodeSecurity) serverTLS(p security.Props, protocol security.Protocol)
 	if err != nil {
 		return nil, err
 	}
-	sec.certs.Add(p.Listener, server)
+	sec.Certs.Add(p.Listener, server)
 	return &kafka.TLS{Certs: server, Listener: p.Listener}, nil
 }
 
 func (sec *nodeSecurity) tlsStatus() (all []nodestats.TLSStatus) {
-	for _, endpoint := range sec.certs.Status() {
+	for _, endpoint := range sec.Certs.Status() {
 		status := nodestats.TLSStatus{Listener: endpoint.Name, Failures: map[string]int64{}}
 		for reason, count := range endpoint.Failures {
 			status.Failures[string(reason)] = count

@@ -15,7 +15,7 @@ func TestFilesStagedByAnAgentThatIsGoneAreReported(t *testing.T) {
 	if err := os.CopyFS(filepath.Join(dir, "staging"), fstest.MapFS{"old/k1/ID": {Data: []byte("event\n")}}); err != nil {
 		t.Fatal(err)
 	}
-	if w := n.Status().Warnings; len(w) != 1 || !strings.Contains(w[0].Reason, "1 files staged for S3 wait until agent old") {
+	if w := n.Reporter.Status().Warnings; len(w) != 1 || !strings.Contains(w[0].Reason, "1 files staged for S3 wait until agent old") {
 		t.Errorf("the warnings are %+v", w)
 	}
 }

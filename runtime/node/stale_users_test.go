@@ -22,11 +22,11 @@ func TestANodeWithoutAQuorumDoesNotTrustTheUsersOnItsDisk(t *testing.T) {
 	}
 	var settings config.Node
 	two := withKafka(t, t.TempDir(), func(c *config.Node) {
-		c.Name, c.Cluster = "n2", config.Cluster{Listen: "127.0.0.1:0", Routes: []string{"nats://" + one.ClusterAddr()}}
+		c.Name, c.Cluster = "n2", config.Cluster{Listen: "127.0.0.1:0", Routes: []string{"nats://" + one.Cluster.ClusterAddr()}}
 		c.HTTP, c.HTTPAccess.Admins = "127.0.0.1:0", []string{"User:alice"}
 		settings = *c
 	})
-	login := func(n *node.Node) error { return n.AdminAccess().Password(t.Context(), "host", "alice", "secret") }
+	login := func(n *node.Node) error { return n.Security.Access.Password(t.Context(), "host", "alice", "secret") }
 	if err := login(two); err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +41,7 @@ func TestANodeWithoutAQuorumDoesNotTrustTheUsersOnItsDisk(t *testing.T) {
 	}
 	defer stop(t, again)
 	go func() { _ = again.Serve(t.Context()) }() // it waits for the quorum
-	until(t, "it has read its metadata", func() bool { return again.Broker() != nil })
+	until(t, "it has read its metadata", func() bool { return again.Cluster.Broker() != nil })
 	if err := login(again); !errors.Is(err, httpauth.ErrUsersUnknown) || again.KafkaAddr() != "" {
 		t.Errorf("the deleted user logs in: %v; Kafka's port: %q", err, again.KafkaAddr())
 	}

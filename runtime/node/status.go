@@ -88,9 +88,9 @@ func (r *reporter) statusWith(kafka *admin.KafkaStatus) admin.Status {
 	s.Problems, s.Failed = nodeProblems(problems), firstFailed(problems)
 	s.Kafka, s.Audit = kafka, r.security.auditStatus()
 	if s.Kafka != nil {
-		s.Kafka.MissingACLs = r.kafka.agentAccess.missingACLs(r.agents.agent)
+		s.Kafka.MissingACLs = r.kafka.agentAccess.missingACLs(r.agents.Agent)
 	}
-	s.DeadLetterQueues = r.agents.deadLetters.Queues()
+	s.DeadLetterQueues = r.agents.DeadLetters.Queues()
 	s.Warnings = slices.Concat(
 		faultWarnings(r.faults), r.kafka.accessWarnings(), r.cluster.heldPartitions(), r.kafka.tierWarnings(), linkWarnings(r.links),
 		deadLetterWarnings(s.DeadLetterQueues), stagedWarnings(s.Dir, s.Agents, r.agents.identities),
@@ -121,7 +121,7 @@ func (ks *kafkaService) accessWarnings() (warnings []admin.Reason) {
 	if me, _ := image.Broker(s.broker.Node()); !me.ControllerOnly && !image.Stores(me) && slices.Contains(image.Founders, me.Node) {
 		warn("this node has no Kafka listener and gets no new replicas, so new topics have %d by default; start it with --kafka", image.UsualFactor())
 	}
-	if s.addr != "" && ks.security.authorizer == nil && image.ACLs().Len() > 0 {
+	if s.addr != "" && ks.security.Authorizer == nil && image.ACLs().Len() > 0 {
 		warn("ACLs are stored, but this node has no authorizer, so every Kafka client may do everything; restart it with its security settings, or with --acls")
 	}
 	tokens := ks.tokens.current.Load()

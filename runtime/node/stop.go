@@ -13,26 +13,26 @@ import (
 // served while the sinks deliver and the tier gets its backlog. The store is closed last, and in
 // order however long that takes.
 func (n *Node) Stop(ctx context.Context) error {
-	n.faults.Close() // a paused actor could not stop, nor a failing sink drain
+	n.Faults.Close() // a paused actor could not stop, nor a failing sink drain
 	var tier shutdown.Tier
-	if n.kafka.tiering != nil {
-		tier = n.kafka.tiering
+	if n.Kafka.Tiering != nil {
+		tier = n.Kafka.Tiering
 	}
 	stopped, done := context.WithCancel(context.Background())
 	defer done()
 	steps := &stopSteps{
-		env: n.env, cluster: n.cluster, certs: n.security.certs, kafka: n.kafka, controller: n.controller, agents: n.agents,
+		env: n.env, cluster: n.Cluster, certs: n.Security.Certs, kafka: n.Kafka, controller: n.controller, agents: n.Agents,
 		background: &n.background, forClients: &n.forClients, stopped: stopped,
 	}
 	shutdown.Run(ctx, n.env.Log, steps, tier)
-	_ = n.agents.LeftBehind() // waits for dead letters, which have no other copy
-	n.cluster.recordOwner()
-	if b := n.cluster.Broker(); b != nil {
+	_ = n.Agents.LeftBehind() // waits for dead letters, which have no other copy
+	n.Cluster.recordOwner()
+	if b := n.Cluster.Broker(); b != nil {
 		b.Stop()
 	}
-	closed := n.cluster.leave(context.WithoutCancel(ctx))
+	closed := n.Cluster.leave(context.WithoutCancel(ctx))
 	n.env.tree.System().Shutdown()
-	return errors.Join(closed, n.env.store.Close(), n.security.closeAudit())
+	return errors.Join(closed, n.env.store.Close(), n.Security.closeAudit())
 }
 
 // LeftBehind says which events Stop has lost with memory channels, or left staged for S3.

@@ -47,7 +47,7 @@ func (s *stopSteps) DrainAgents(ctx, grace context.Context) {
 	for _, a := range agents {
 		s.running.Store(a.Name(), a)
 	}
-	shutdown.Start(s.env.Log, "stop the jobs on dead letters", s.agents.deadLetters.Close).Wait(grace)
+	shutdown.Start(s.env.Log, "stop the jobs on dead letters", s.agents.DeadLetters.Close).Wait(grace)
 	b := s.cluster.withOthers()
 	alone := b == nil || !b.Leaders.HasSuccessor()
 	var wait task.Group

@@ -34,13 +34,13 @@ var orders = partition.ID{Topic: "orders"}
 // second starts another node beside one, which leads a topic that both have.
 func second(t *testing.T, one *node.Node) *node.Node {
 	t.Helper()
-	two := member(t, "n2", t.TempDir(), "nats://"+one.ClusterAddr())
-	made, err := one.Broker().Controller().CreateTopics(soon(t), []controller.NewTopic{{Name: orders.Topic, Partitions: -1, Factor: -1, Replicas: map[int32][]int32{0: {1, 2}}}}, false)
+	two := member(t, "n2", t.TempDir(), "nats://"+one.Cluster.ClusterAddr())
+	made, err := one.Cluster.Broker().Controller().CreateTopics(soon(t), []controller.NewTopic{{Name: orders.Topic, Partitions: -1, Factor: -1, Replicas: map[int32][]int32{0: {1, 2}}}}, false)
 	if err != nil || made[0].Err != nil {
 		t.Fatal(err, made)
 	}
 	until(t, "both nodes have the topic, and the first leads", func() bool {
-		leader, _, inSync, ok := two.Broker().Leaders.Leadership(orders)
+		leader, _, inSync, ok := two.Cluster.Broker().Leaders.Leadership(orders)
 		return ok && leader == 1 && len(inSync) == 2
 	})
 	return two
@@ -53,12 +53,12 @@ func TestOthersTakeOverWhileASinkOfAStoppingNodeCannotDeliver(t *testing.T) {
 	appendLines(t, filepath.Join(dir, "in", "app.log"), 0, 100)
 	one := member(t, "n1", filepath.Join(dir, "data"))
 	shop := controller.Deployment{Name: "shop", Text: "x", Agents: []controller.Agent{{Name: "a1"}, {Name: "a2"}}}
-	if _, err := one.Broker().Controller().Deploy(soon(t), shop); err != nil { // to the only node
+	if _, err := one.Cluster.Broker().Controller().Deploy(soon(t), shop); err != nil { // to the only node
 		t.Fatal(err)
 	}
 	stuck := strings.ReplaceAll(tailToFile(dir, "memory"), dir+"/out", dir+"/nowhere")
 	deploy(t, one, stuck+strings.ReplaceAll(tailToFile(t.TempDir(), "memory"), "a1.", "a2."))
-	until(t, "the channel is full", func() bool { return one.Status().Ledger.Held == 100 })
+	until(t, "the channel is full", func() bool { return one.Reporter.Status().Ledger.Held == 100 })
 	two := second(t, one)
 	defer stop(t, two)
 
@@ -66,12 +66,12 @@ func TestOthersTakeOverWhileASinkOfAStoppingNodeCannotDeliver(t *testing.T) {
 	stopped := make(chan error, 1)
 	go func() { stopped <- one.Stop(ctx) }()
 	until(t, "the other node leads", func() bool {
-		leader, _, ok := two.Broker().Leaders.Leader(orders)
+		leader, _, ok := two.Cluster.Broker().Leaders.Leader(orders)
 		return ok && leader == 2
 	})
 	waits := func(n *node.Node) string { // for the first node, as n knows
 		var agents []string
-		for _, a := range n.Broker().Controller().Image().Assignments() {
+		for _, a := range n.Cluster.Broker().Controller().Image().Assignments() {
 			if a.Node != 2 || a.Waits != 0 {
 				agents = append(agents, a.Agent)
 			}
@@ -104,7 +104,7 @@ func TestANodeThatIsNotToWaitForItsSinksHandsOverWhatItLeads(t *testing.T) {
 	if err := one.Stop(ctx); err != nil {
 		t.Error(err)
 	}
-	if leader, _, ok := two.Broker().Leaders.Leader(orders); !ok || leader != 2 {
+	if leader, _, ok := two.Cluster.Broker().Leaders.Leader(orders); !ok || leader != 2 {
 		t.Errorf("node %d leads (%v), want the one that is left", leader, ok)
 	}
 }

@@ -68,7 +68,7 @@ func newTiering(ks *kafkaService) (*tier.Service, error) {
 	return tier.New(tier.Options{
 		Options:  tierstore.Options{Store: store, Log: ks.env.Log, CacheBytes: max(budget/8, 16<<20), Spill: spill, Compress: c.Tier.Compress},
 		Interval: max(period.TierUpload.Of(cmp.Or(c.Tier.Interval, period.TierUpload.Default)), time.Second), UploadBytes: max(budget/4, 4<<20),
-		URL: c.Tier.URL, Backup: c.Tier.Backup, Grace: period.BackupGrace.Of(c.Tier.BackupGrace), GraceOmitted: c.Tier.BackupGraceOmitted, Dir: c.Dir, Mount: mountID(c.Dir), Peers: ks.peers,
+		URL: c.Tier.URL, Backup: c.Tier.Backup, Grace: period.BackupGrace.Of(c.Tier.BackupGrace), GraceOmitted: c.Tier.BackupGraceOmitted, Dir: c.Dir, Mount: mountID(c.Dir), Peers: ks.Peers,
 		ScrubInterval: c.Tier.ScrubInterval, ScrubRate: c.Scrub.WithDefaults().Rate,
 		Disk: ks.env.store, Tree: ks.env.tree, Broker: ks.cluster.Broker, Client: ks.LocalClients().ForNode, Keys: ks.env.keys,
 	}), nil
@@ -91,7 +91,7 @@ func mountID(dir string) string {
 
 func (ks *kafkaService) tierWarnings() (reasons []admin.Reason) {
 	var warnings []string
-	if status := ks.tiering.Status(); status != nil {
+	if status := ks.Tiering.Status(); status != nil {
 		warnings = status.Warnings
 	} else if image := ks.cluster.metadata(); image != nil && image.Uses(controller.Tiering) && slices.ContainsFunc(image.Topics(), (*controller.Topic).Tiered) {
 		warnings = []string{"the cluster has tiered topics, which this node can neither upload nor read in full: restart it with --tier"}
@@ -106,6 +106,6 @@ func (ks *kafkaService) tierWarnings() (reasons []admin.Reason) {
 
 // startTier returns no stop, as that of the tier has several steps; see shutdown.Tier.
 func (ks *kafkaService) startTier() (stop func()) {
-	ks.tiering.Start()
+	ks.Tiering.Start()
 	return nil
 }

@@ -65,7 +65,7 @@ func (h *agentHost) tellHeld(p topologies.Plan) {
 	for i := range p.Changes {
 		c := &p.Changes[i]
 		agent, name := c.NameBefore()
-		a, runs := h.agent(agent)
+		a, runs := h.Agent(agent)
 		if !runs || c.Category != kinds.Channel || c.Action != topologies.Stop && c.Action != topologies.Restart {
 			continue
 		}

@@ -11,13 +11,13 @@ import (
 )
 
 func (r *reporter) Traffic(ctx context.Context) (t nodestats.Traffic) {
-	t.Logins, t.Scrub = r.security.loginCounts(), r.scrub.status(r.kafka.tiering.ScrubStats())
-	t.Tier = r.kafka.tiering.Status()
+	t.Logins, t.Scrub = r.security.loginCounts(), r.scrub.status(r.kafka.Tiering.ScrubStats())
+	t.Tier = r.kafka.Tiering.Status()
 	t.Memory, t.TLS = r.kafka.memoryUse(), r.security.tlsStatus()
 	if s := r.kafka.served.Load(); s != nil {
 		t.Requests = requestTimes(s.kafka)
 		t.Broker = brokerSnapshot(s, &r.kafka.requests)
-		if r.security.authorizer != nil {
+		if r.security.Authorizer != nil {
 			t.Denials = new(r.kafka.agentAccess.denials.Count())
 		}
 		t.Compaction = new(s.broker.CompactionStats())

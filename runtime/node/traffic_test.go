@@ -14,15 +14,15 @@ func TestThePeersOfANodeAreTheOtherMembersOfItsCluster(t *testing.T) {
 	tier.Slow(t)
 	one := member(t, "n1", t.TempDir())
 	defer stop(t, one)
-	two := member(t, "n2", t.TempDir(), "nats://"+one.ClusterAddr())
+	two := member(t, "n2", t.TempDir(), "nats://"+one.Cluster.ClusterAddr())
 	defer stop(t, two)
-	control := one.Broker().Controller()
+	control := one.Cluster.Broker().Controller()
 	if _, err := control.RegisterBroker(soon(t), controller.Broker{Node: 3, Name: "n3", Listeners: controller.NoListeners}); err != nil {
 		t.Fatal(err)
 	}
 	peers := func() string {
 		up := map[string]bool{}
-		for _, p := range one.Traffic(t.Context()).Peers {
+		for _, p := range one.Reporter.Traffic(t.Context()).Peers {
 			up[p.Node] = p.Up
 		}
 		return fmt.Sprint(up)

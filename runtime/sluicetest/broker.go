@@ -121,7 +121,7 @@ func (b *broker) stop(ctx context.Context) {
 
 // createTopics also creates those of the coordinators, for which the first client would have to wait.
 func createTopics(ctx context.Context, d *daemon.Daemon, topics []controller.NewTopic) error {
-	b := d.Node().Broker()
+	b := d.Node().Cluster.Broker()
 	_, _ = b.Coordination.Group("") // asking creates the topic
 	_, _ = b.Coordination.Txn("")
 	err := controller.FirstError(b.Controller().CreateTopics(ctx, topics, false))
@@ -132,7 +132,7 @@ func createTopics(ctx context.Context, d *daemon.Daemon, topics []controller.New
 func (c *Cluster) settle(ctx context.Context) error {
 	for _, d := range c.running() {
 		if err := backoff.Retry(ctx, backoff.Every(pollEvery).Forever(), func() error { return c.lag(ctx, d) }); err != nil {
-			return fmt.Errorf("wait for broker %d: %w", d.Node().Broker().Node(), err)
+			return fmt.Errorf("wait for broker %d: %w", d.Node().Cluster.Broker().Node(), err)
 		}
 	}
 	return nil
@@ -140,8 +140,8 @@ func (c *Cluster) settle(ctx context.Context) error {
 
 // lag returns nil if d has the current metadata, reaches the running brokers, and has its replicas in the ISR.
 func (c *Cluster) lag(ctx context.Context, d *daemon.Daemon) error {
-	_, catchUpErr := d.Node().Metadata(ctx)
-	status, err := d.Node().Cluster()
+	_, catchUpErr := d.Node().Cluster.Metadata(ctx)
+	status, err := d.Node().ClusterAdmin.Cluster()
 	reached := 0
 	for _, n := range status.Nodes {
 		if n.Reached && n.State == controller.Alive.String() {

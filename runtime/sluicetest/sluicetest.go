@@ -80,7 +80,7 @@ func Start(t testing.TB, options ...Option) *Cluster {
 	check(t, createTopics(ctx, c.Daemon(1), s.topics))
 	check(t, c.settle(ctx))
 	for _, d := range c.running() {
-		c.addrs = append(c.addrs, d.Node().AdvertisedAddr())
+		c.addrs = append(c.addrs, d.Node().Kafka.AdvertisedAddr())
 	}
 	return c
 }

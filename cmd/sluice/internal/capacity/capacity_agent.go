@@ -83,7 +83,7 @@ func (r *capacityRun) measure(build builder, broker bool) func(context.Context) 
 		}
 		a.Name = "capacity"
 		began := seen{at: time.Now(), cpu: measure.OwnCPU()}
-		if _, err := n.Deploy(ctx, &topologies.Topology{Name: "capacity", Agents: []topologies.Agent{a}}); err != nil {
+		if _, err := n.Agents.Deploy(ctx, &topologies.Topology{Name: "capacity", Agents: []topologies.Agent{a}}); err != nil {
 			return flow{}, err
 		}
 		defer r.pushAll()()
@@ -108,7 +108,7 @@ func (r *capacityRun) watch(ctx context.Context, n *node.Node, began seen, recor
 	length := time.Duration(r.f.Seconds * float64(time.Second))
 	var got arrivals
 	for backoff.Sleep(ctx, lookEvery) {
-		st := n.Status()
+		st := n.Reporter.Status()
 		got.add(st.Ledger.Delivered + st.Ledger.Dropped + st.Ledger.DeadLettered - got.now.done)
 		switch {
 		case got.now.done == 0 && time.Since(began.at) > length+firstMax:

@@ -84,7 +84,7 @@ func (k *kafkaCapacity) start(ctx context.Context) error {
 			return kafkaclient.Refusal("create topic "+topic, err, "")
 		}
 	}
-	return n.Broker().Progress.AwaitTopics(ctx, oneTopic, brokTopic, clientName, wholeTopic)
+	return n.Cluster.Broker().Progress.AwaitTopics(ctx, oneTopic, brokTopic, clientName, wholeTopic)
 }
 
 func (k *kafkaCapacity) stop() {
@@ -121,7 +121,7 @@ func (k *kafkaCapacity) append(ctx context.Context, topic string, partitions int
 	}
 	var refs []partition.Ref
 	for i := range partitions {
-		ref, err := k.node.Broker().Catalog.Partition(partition.ID{Topic: topic, Index: int32(i)})
+		ref, err := k.node.Cluster.Broker().Catalog.Partition(partition.ID{Topic: topic, Index: int32(i)})
 		if err != nil {
 			return flow{}, err
 		}

@@ -290,7 +290,7 @@ func every(seconds float64) <-chan time.Time {
 
 func (d *demo) counts() counts {
 	c := counts{at: time.Now(), written: d.load.written.Load()}
-	for _, a := range d.daemon.Node().Status().Agents {
+	for _, a := range d.daemon.Node().Reporter.Status().Agents {
 		c.delivered += a.Ledger.Delivered
 	}
 	c.read, _, _ = d.topic.figures(0)
@@ -325,7 +325,7 @@ func (d *demo) status() {
 	rate := func(now, before int64) float64 { return float64(now-before) / secs }
 	in, stored, read := rate(now.written, d.last.written), rate(now.delivered, d.last.delivered), rate(now.read, d.last.read)
 	d.last = now
-	l := d.daemon.Node().Status().Ledger
+	l := d.daemon.Node().Reporter.Status().Ledger
 	l.Add(d.hosts.view().Ledger)
 	_, lost, duplicates := d.topic.figures(int(d.overdue(now)))
 	d.out.redraw(

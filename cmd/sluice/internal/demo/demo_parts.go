@@ -34,15 +34,15 @@ func (d *demo) kill(away time.Duration) {
 		return // one at a time, so that the line about its return is its own
 	}
 	if d.victims == nil {
-		d.victims = parts(d.daemon.Node().ActorTree())
+		d.victims = parts(d.daemon.Node().Actors.ActorTree())
 	}
 	if len(d.victims) == 0 {
 		return
 	}
 	path := d.victims[(d.kills-d.hosts.back)%len(d.victims)]
-	before, err := d.daemon.Node().InspectActor(path)
+	before, err := d.daemon.Node().Actors.InspectActor(path)
 	if err == nil {
-		err = d.daemon.Node().KillActor(path)
+		err = d.daemon.Node().Actors.KillActor(path)
 	}
 	if err != nil {
 		d.out.line("  could not kill %s: %v", path, err)
@@ -86,7 +86,7 @@ func (d *demo) lookForVictim() {
 	if d.watched == nil {
 		return
 	}
-	n, err := d.daemon.Node().InspectActor(d.watched.path)
+	n, err := d.daemon.Node().Actors.InspectActor(d.watched.path)
 	if err != nil || n.State != agent.Running || n.Restarts == d.watched.restarts {
 		return
 	}

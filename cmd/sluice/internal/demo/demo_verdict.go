@@ -70,7 +70,7 @@ func (d *demo) finish() (v verdict, err error) {
 	defer look.Stop()
 waiting:
 	for d.watched != nil || d.cluster != nil && d.cluster.away() || d.counts().delivered < int64(written) || !d.hosts.settled() ||
-		d.daemon.Node().Status().Ledger.Held > 0 {
+		d.daemon.Node().Reporter.Status().Ledger.Held > 0 {
 		select {
 		case <-deadline:
 			break waiting
@@ -81,7 +81,7 @@ waiting:
 		}
 	}
 	d.lookForVictim()
-	l, hostsSettled := d.daemon.Node().Status().Ledger, d.hosts.settled()
+	l, hostsSettled := d.daemon.Node().Reporter.Status().Ledger, d.hosts.settled()
 	own := int64((written + d.f.Hosts) / (d.f.Hosts + 1)) // the lines of app.log
 	ctx, cancel := context.WithTimeout(context.Background(), finishWait)
 	defer cancel()
