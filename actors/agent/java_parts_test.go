@@ -56,7 +56,7 @@ func TestEventsPassThroughAJavaChannelThatFillsUp(t *testing.T) {
 	eventually(t, "the dropped event is accounted for, and the takes are committed", func() bool {
 		s := r.Status()
 		own := s.Channels[0].JavaCounters
-		return s.Ledger.Dropped == 1 && s.Ledger.Held == 0 && own != nil && (*own)["CHANNEL.c"]["EventTakeSuccessCount"] == "749"
+		return s.Ledger.Dropped == 1 && s.Ledger.Held == 0 && own["CHANNEL.c"]["EventTakeSuccessCount"] == "749"
 	})
 }
 

@@ -230,9 +230,7 @@ func channelStatus(p channelPart, tree supervise.Part, s channel.Snapshot) Chann
 	st.Ledger = Ledger{Received: s.Put, Carried: s.Carried, Delivered: s.Delivered, Held: s.Held, DeadLettered: s.Dead}
 	if p.ref.Java() {
 		st.Durable, st.Ledger.Carried, st.Ledger.Dropped = !p.ref.Volatile(), max(0, s.Carried), max(0, -s.Carried)
-		if groups := p.ref.JavaCounters(); groups != nil {
-			st.JavaCounters = &groups
-		}
+		st.JavaCounters = p.ref.JavaCounters()
 	}
 	st.Ledger.Settle()
 	return st

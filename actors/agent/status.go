@@ -122,8 +122,8 @@ type ChannelStatus struct {
 	Stale      bool   `json:"-"` // it has not answered, so its counts are those that it last published
 	Uncounted  bool   `json:"-"` // it is Stale and has yet to read its log, so its counts mean nothing
 
-	// JavaCounters are what a Java class counts itself, by group and name. The pointer keeps the struct comparable.
-	JavaCounters *map[string]map[string]string `json:"javaCounters,omitempty"`
+	// JavaCounters are what a Java class counts itself, by group and name.
+	JavaCounters map[string]map[string]string `json:"javaCounters,omitempty"`
 }
 
 // SinkStatus is a sink with its counters.

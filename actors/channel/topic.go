@@ -2,7 +2,6 @@ package channel
 
 import (
 	"log/slog"
-	"net"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -53,22 +52,8 @@ func topicSnapshot(stats topicreader.Stats) Snapshot {
 	}
 }
 
-// RewindTopicState takes a topic channel's stored positions back to where a copy of its topics ends.
-//
-// Deprecated: a copy now continues after an offset gap, so no position skips new records.
-var RewindTopicState = topicreader.Rewind
-
 // WithPrivate tells the broker which topic and group ("": none) exist only for this
 // channel, so that the agent needs no ACLs for them.
 func WithPrivate(inside clientprops.Inside, topic, group string) clientprops.Inside {
-	if inside == nil {
-		return nil
-	}
-	return func(address string) net.Conn {
-		conn := inside(address)
-		if labeled, ok := conn.(interface{ SetPrivate(topic, group string) }); ok {
-			labeled.SetPrivate(topic, group)
-		}
-		return conn
-	}
+	return inside.WithLabel(func(l clientprops.Label) { l.SetPrivate(topic, group) })
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/runloop"
 	"github.com/sluicehq/sluice/actors/internal/topicreader"
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/actors/sink/internal/private"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
 )
@@ -22,11 +23,11 @@ type outlet struct {
 	sink    api.Sink
 	real    *realSink
 	taker   supply
-	topic   *letterSupply // taker, behind a topic channel
-	every   time.Duration // between two commits
-	planner planner       // the sink, if it says when to commit
-	exact   bool          // see before
-	life    uint64        // of the channel, as of the last lease
+	topic   *letterSupply   // taker, behind a topic channel
+	every   time.Duration   // between two commits
+	planner private.Planner // the sink, if it says when to commit
+	exact   bool            // see before
+	life    uint64          // of the channel, as of the last lease
 	pending uncommitted
 	batch   api.Batch           // being delivered
 	letters []deadletter.Letter // of that batch
@@ -74,14 +75,6 @@ func (p *uncommitted) add(l *channel.Lease) {
 
 func (p *uncommitted) message(state []persistence.KV) *channel.Commit {
 	return &channel.Commit{Life: p.life, Leases: p.leases, Dead: p.dead, State: state}
-}
-
-// planner is a Durable sink that can say when to commit. It is asked where
-// api.Env.Portable is set: nothing is then held in memory until the commit.
-type planner interface {
-	// CommitAt is when Pending should be called next; the zero time is not before
-	// more is delivered.
-	CommitAt() time.Time
 }
 
 // How much may be delivered before it is committed, and how long it may wait.
@@ -136,17 +129,17 @@ func (o *outlet) make(ctx context.Context) error {
 	o.watched.Store(new(watched(slowStart(time.Now()))))
 	o.sink, err = o.d.Kinds.New(o.Settings, api.Env{
 		Log: o.d.Log.With("sink", o.Name), Agent: o.d.Agent, Name: o.Name, Compat: o.d.Compat, State: state, Replays: o.Replays,
-		Counters: &o.Counters, Sole: o.Sole, Portable: portable, Schemas: o.d.Schemas,
+		Counters: &o.Counters, Sole: o.Sole, Portable: portable,
 		StagingDir: o.d.stagingDir(o.StateName()), AdmitStaging: o.d.admitStaging, StagingCipher: o.d.cipher(),
-		ScratchDir:  below(o.d.Scratch, o.StateName()),
-		OnPanic:     o.panicked,
-		Keep:        o.taker.keep,
-		Checkpoints: checkpointsOf(ctx, o.taker),
-		Draining:    o.d.draining,
-		Faults:      o.d.Tree.Faults(),
-		DeadLetter:  o.deadLetter,
-		StateID:     o.d.stateAgent() + "/" + o.StateName(),
-		FlatPaths:   o.Identity.FlatPaths(),
+		ScratchDir: below(o.d.Scratch, o.StateName()),
+		OnPanic:    o.panicked,
+		Keep:       o.taker.keep,
+		Draining:   o.d.draining,
+		DeadLetter: o.deadLetter,
+		StateID:    o.d.stateAgent() + "/" + o.StateName(),
+		Internal: private.Env{
+			FlatPaths: o.Identity.FlatPaths(), Checkpoints: checkpointsOf(ctx, o.taker), Faults: o.d.Tree.Faults(), Schemas: o.d.Schemas,
+		},
 	})
 	if err == nil {
 		err = o.startJava(ctx)
@@ -159,7 +152,7 @@ func (o *outlet) make(ctx context.Context) error {
 		o.watched.Store(&w)
 	}
 	if portable {
-		o.planner, _ = o.sink.(planner)
+		o.planner, _ = o.sink.(private.Planner)
 		if err := o.topic.start(o.sink); err != nil {
 			o.fail(err)
 		} else {

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/actors/sink/internal/private"
 	"github.com/sluicehq/sluice/internal/pipeline/rehearsal"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -34,8 +35,8 @@ func (o *outlet) makeReal(ctx context.Context) error {
 	r := &realSink{refused: map[recordRef]bool{}}
 	settings := topologies.SettingsOf(kinds.Sink, described.Properties["type"], described.Properties).WithCompat(o.d.Compat)
 	env := api.Env{
-		Log: o.d.Log.With("sink", o.Name), Agent: o.d.Agent, Name: o.Name, Compat: o.d.Compat, Rehearsal: true,
-		State: api.State{}, Counters: new(api.Counters), Schemas: o.d.Schemas,
+		Log: o.d.Log.With("sink", o.Name), Agent: o.d.Agent, Name: o.Name, Compat: o.d.Compat,
+		State: api.State{}, Counters: new(api.Counters), Internal: private.Env{Rehearsal: true, Schemas: o.d.Schemas},
 		StagingDir: filepath.Join(described.Dir, o.Name),
 		OnPanic:    o.panicked,
 		Keep:       func(context.Context, api.State) error { return nil },
@@ -45,7 +46,7 @@ func (o *outlet) makeReal(ctx context.Context) error {
 		},
 	}
 	if settings.Kind().Has(kinds.NeedsTopic) {
-		env.Checkpoints = checkpointsOf(ctx, o.taker)
+		env.Internal.Checkpoints = checkpointsOf(ctx, o.taker)
 	}
 	if r.sink, err = o.d.Kinds.New(settings, env); err != nil {
 		return fmt.Errorf("the real sink: %w", err)

@@ -47,15 +47,9 @@ func (k Kinds) EachRowFile(store *persistence.Store, agent string, fn func(sink,
 	})
 }
 
-// uploader is a sink that commits events before they are in its store.
-type uploader interface {
-	Unpublished() int64
-	CloseFiles()
-}
-
-func (m *Member) uploader() (u uploader, ok bool) {
+func (m *Member) uploader() (u private.Uploader, ok bool) {
 	if w := m.watched.Load(); w != nil {
-		u, ok = (*w).(uploader)
+		u, ok = (*w).(private.Uploader)
 	}
 	return u, ok
 }

@@ -149,7 +149,7 @@ func (d *deadLetters) redact(l *deadletter.Letter) {
 		if d.steps[i].Kind == "parse" {
 			return
 		}
-		if r, ok := in.(interface{ RedactLetter(*deadletter.Letter) }); ok {
+		if r, ok := in.(interceptor.LetterRedactor); ok {
 			r.RedactLetter(l)
 		}
 	}

@@ -3,6 +3,7 @@ package source
 import (
 	"time"
 
+	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
 	"github.com/sluicehq/sluice/actors/source/api"
 )
 
@@ -27,7 +28,7 @@ func (r Ref) Trouble() (reason string, since time.Time) {
 		if p := (*w).Problem(); p != nil {
 			return p.Reason, p.Since
 		}
-		if kafka, ok := (*w).(interface{ Skipped() string }); ok {
+		if kafka, ok := (*w).(kafkaclient.SkipReporter); ok {
 			return kafka.Skipped(), time.Time{}
 		}
 	}

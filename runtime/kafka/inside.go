@@ -34,6 +34,8 @@ type inside struct {
 	*inprocess.Label
 }
 
+var _ inprocess.Conn = inside{}
+
 // identify takes the identity of an in-process client from its label, once its first
 // request has come. Only the reader calls it.
 func (c *conn) identify() {

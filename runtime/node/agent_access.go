@@ -101,6 +101,8 @@ type tunneled struct {
 	*inprocess.Label
 }
 
+var _ inprocess.Conn = tunneled{}
+
 // dial connects to another node, which clients reach at address; loops says that from here the address
 // leads back to this node. It returns nil if the node refuses: the client then dials, and reports the error.
 func (a *agentAccess) dial(node int32, address string, loops bool) net.Conn {
@@ -137,7 +139,7 @@ func (a *agentAccess) accept(from int32, greeting []byte) net.Conn {
 // identified states who uses conn, and returns it. conn may be nil, or a plain socket to another
 // node of an unsecured cluster, which carries no identity.
 func identified(conn net.Conn, id inprocess.Identity) net.Conn {
-	if labeled, ok := conn.(interface{ SetIdentity(inprocess.Identity) }); ok {
+	if labeled, ok := conn.(inprocess.Conn); ok {
 		labeled.SetIdentity(id)
 	}
 	return conn

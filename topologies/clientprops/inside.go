@@ -14,6 +14,33 @@ import (
 // address, host:port, where that broker is in this process. Else it returns nil.
 type Inside func(address string) net.Conn
 
+// Label is the part of a connection from an Inside on which its client says who it is, before
+// the first write.
+type Label interface {
+	// SetAgent names the agent, as whose principal the client acts.
+	SetAgent(name string)
+	// SetOwner names the component. The actor tree shows it in place of an address.
+	SetOwner(path string)
+	// SetPrivate names the topic and group ("": none) that exist only for the component, which
+	// needs no ACLs for them.
+	SetPrivate(topic, group string)
+}
+
+// WithLabel returns an Inside that has set fill in the Label of each connection; nil if inside is.
+// A plain socket to another node of an unsecured cluster has no Label, and needs none.
+func (inside Inside) WithLabel(set func(Label)) Inside {
+	if inside == nil {
+		return nil
+	}
+	return func(address string) net.Conn {
+		conn := inside(address)
+		if label, ok := conn.(Label); ok {
+			set(label)
+		}
+		return conn
+	}
+}
+
 // dialTimeout is what franz-go gives a connection that is told nothing else.
 const dialTimeout = 10 * time.Second
 

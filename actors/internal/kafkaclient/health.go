@@ -102,6 +102,12 @@ func (h *health) noteSkipped(what string) {
 	h.skipped = SkippedPrefix + what
 }
 
+// SkipReporter is a source that reads with a Consumer.
+type SkipReporter interface {
+	// Skipped is Consumer.Skipped.
+	Skipped() string
+}
+
 // Skipped describes the latest records that were deleted or broken, and so not delivered; "" if none were.
 func (c *Consumer) Skipped() string {
 	c.health.mu.Lock()

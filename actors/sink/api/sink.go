@@ -12,12 +12,10 @@ import (
 	"log/slog"
 	"sync/atomic"
 
-	"github.com/sluicehq/sluice/actors/internal/checkpoint"
+	"github.com/sluicehq/sluice/actors/sink/internal/private"
 
 	"github.com/sluicehq/sluice/actors/internal/jvm"
-	"github.com/sluicehq/sluice/internal/faultpoint"
 	"github.com/sluicehq/sluice/internal/pipeline/tablestatus"
-	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -115,8 +113,6 @@ type Env struct {
 	State  State // as last committed
 	// StateID, unless empty, is "AGENT/SINK" by the names from before any rename.
 	StateID string
-	// FlatPaths is for sluice's hdfs sink: see topologies.Identity.FlatPaths.
-	FlatPaths bool
 	// Keep commits state on its own and returns when it is durable: an intent
 	// before a file's first byte, "renaming" before a rename.
 	Keep func(ctx context.Context, state State) error
@@ -135,8 +131,6 @@ type Env struct {
 	// node, while this one has not noticed yet. What is committed must then not depend on
 	// this node's disk, and what is not committed must not be published.
 	Portable bool
-	// Checkpoints is for sluice's file sinks. It is nil without a topic channel.
-	Checkpoints checkpoint.Channel
 	// StagingDir is a directory of this sink's own in the node's data directory, for data
 	// on its way out. It may not exist yet. Backups include it.
 	StagingDir string
@@ -159,15 +153,10 @@ type Env struct {
 	// and must create, recover and clean up nothing: another instance may be running.
 	// A custom kind gets ValidateOnly with it, and looks at VerifyOnly first.
 	VerifyOnly bool
-	// Rehearsal is for sluice's own sinks under sluice test. Only their dead letters are looked at,
-	// and they must reach no server that their settings do not name.
-	Rehearsal bool
-	// Faults.Now is the node's wall time, which sluice chaos can shift. It works on nil.
-	Faults *faultpoint.Set
-	// Schemas decodes bodies that have a schema id. It works on nil.
-	Schemas *schema.Decoder
 	// OnPanic receives what [Env.Recover] catches. The node sets it, or a test.
 	OnPanic func(value any, stack []byte)
+	// Internal is for sluice's own sinks, and may change in any release.
+	Internal private.Env
 }
 
 // Batch is what a sink delivers at once: runs of records, at most the sink's

@@ -5,6 +5,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/jsonheaders"
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/lineparse"
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/redaction"
+	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -25,6 +26,13 @@ func newParse(s topologies.Settings, env Env) (Interceptor, error) {
 		Grok:  compileGrok,
 	})
 }
+
+// LetterRedactor is an interceptor that also masks the dead letters that have not passed it.
+type LetterRedactor interface {
+	RedactLetter(l *deadletter.Letter)
+}
+
+var _ LetterRedactor = (*redaction.Interceptor)(nil)
 
 func newRedact(s topologies.Settings, env Env) (Interceptor, error) {
 	return redaction.New(s, env.DeadLetters, env.copies())

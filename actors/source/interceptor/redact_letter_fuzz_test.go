@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/internal/testing/fuzztest"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 )
@@ -15,7 +16,7 @@ func FuzzADeadLetterIsRedacted(f *testing.F) {
 	f.Fuzz(func(t *testing.T, rest string) {
 		fuzztest.LimitAllocation(t, len(rest))
 		letter := deadletter.New(deadletter.Origin{}, bodies(`{"pin":"hidden"`+rest), 0, "missing_field", "")
-		one.(interface{ RedactLetter(*deadletter.Letter) }).RedactLetter(&letter)
+		one.(interceptor.LetterRedactor).RedactLetter(&letter)
 		if strings.Contains(string(letter.Body), "hidden") && !strings.Contains(rest, "hidden") {
 			t.Errorf("the letter holds %s", letter.Body)
 		}

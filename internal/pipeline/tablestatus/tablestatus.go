@@ -31,9 +31,8 @@ type Board struct {
 	// Unfinished counts the records whose offsets are committed, and which their tables may yet lack.
 	Unfinished atomic.Int64
 
-	mu sync.Mutex
-	// tables is a pointer so that a sink's Counters, which have a Board, stay comparable.
-	tables *map[string]*entry
+	mu     sync.Mutex
+	tables map[string]*entry
 }
 
 type entry struct {
@@ -45,22 +44,17 @@ type entry struct {
 // warningLasts is how long a Warning is shown after the last Warn.
 const warningLasts = time.Hour
 
-// all is called under mu.
-func (b *Board) all() map[string]*entry {
-	if b.tables == nil {
-		b.tables = &map[string]*entry{}
-	}
-	return *b.tables
-}
-
 func (b *Board) update(table string, change func(*entry)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.all()[table] == nil {
-		b.all()[table] = &entry{Status: Status{Table: table}}
+	if b.tables == nil {
+		b.tables = map[string]*entry{}
 	}
-	b.all()[table].expire()
-	change(b.all()[table])
+	if b.tables[table] == nil {
+		b.tables[table] = &entry{Status: Status{Table: table}}
+	}
+	b.tables[table].expire()
+	change(b.tables[table])
 }
 
 func (e *entry) expire() {
@@ -89,15 +83,15 @@ func (b *Board) Advise(table, text string) {
 func (b *Board) Remove(table string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	delete(b.all(), table)
+	delete(b.tables, table)
 }
 
 // List returns the statuses in the order of the tables' names.
 func (b *Board) List() (list []Status) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, table := range slices.Sorted(maps.Keys(b.all())) {
-		e := b.all()[table]
+	for _, table := range slices.Sorted(maps.Keys(b.tables)) {
+		e := b.tables[table]
 		e.expire()
 		status := e.Status
 		if status.Warning != "" && e.advice != "" {

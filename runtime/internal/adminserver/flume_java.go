@@ -42,9 +42,7 @@ func withJavaCounters(all []flumeComponent, a agent.Status) []flumeComponent {
 		add(s.JavaCounters)
 	}
 	for _, c := range a.Channels {
-		if c.JavaCounters != nil {
-			add(*c.JavaCounters)
-		}
+		add(c.JavaCounters)
 	}
 	for _, k := range a.Sinks {
 		add(k.JavaCounters)

@@ -330,9 +330,7 @@ func (m meter) source(on []string, s agent.SourceStatus) {
 }
 
 func (m meter) channel(on []string, c agent.ChannelStatus) {
-	if c.JavaCounters != nil {
-		m.java(on, *c.JavaCounters)
-	}
+	m.java(on, c.JavaCounters)
 	if c.Uncounted {
 		return
 	}

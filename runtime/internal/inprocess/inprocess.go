@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/sluicehq/sluice/runtime/internal/security"
+	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
 // Host and Listener are where ACLs and the audit log see such a client come from.
@@ -47,8 +48,15 @@ func (id *Identity) Principal() security.Principal {
 	return security.Anonymous
 }
 
+// Conn is a connection with a Label.
+type Conn interface {
+	net.Conn
+	clientprops.Label
+	SetIdentity(to Identity)
+}
+
 // Label is the part of a connection on which its client states an Identity, before the
-// first write. Agents and channels, which cannot import this package, know its methods.
+// first write.
 type Label struct {
 	mu sync.Mutex
 	id Identity

@@ -38,7 +38,7 @@ func (r recordSettings) deletes(it *item) bool {
 }
 
 func (k *sink) keyedAction(ctx context.Context, it *item) ([]byte, error) {
-	key, _, err := typed.Key(ctx, k.env.Schemas, it.slab, it.i)
+	key, _, err := typed.Key(ctx, k.env.Internal.Schemas, it.slab, it.i)
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +56,7 @@ func (k *sink) renderBody(ctx context.Context, it *item) error {
 	if it.doc = (span{len(k.text), len(k.text)}); k.deletes(it) {
 		return nil
 	}
-	body, err := typed.Body(ctx, k.env.Schemas, it.slab, it.i)
+	body, err := typed.Body(ctx, k.env.Internal.Schemas, it.slab, it.i)
 	switch {
 	case err != nil:
 		return err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/format"
+	"github.com/sluicehq/sluice/actors/sink/internal/private"
 	"github.com/sluicehq/sluice/actors/sink/internal/probe"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -43,6 +44,8 @@ type fileRoll struct {
 	file       *file // being written; nil before the first and after a failure
 	hopeless   []hopelessRecord
 }
+
+var _ private.DeadlineWatcher = (*fileRoll)(nil)
 
 // hopelessRecord is one that its serializer refuses.
 type hopelessRecord struct {

@@ -81,20 +81,20 @@ func (l lake) confine(rec *Record) error {
 // attach brings the sink's state up to the lake's.
 func (s *files) attach() (err error) {
 	backend, ok := s.backend.(Checkpointer)
-	if !ok || s.env.Checkpoints == nil {
-		s.env.Checkpoints = nil
+	if !ok || s.env.Internal.Checkpoints == nil {
+		s.env.Internal.Checkpoints = nil
 		return nil
 	}
-	s.env.State, err = s.env.Checkpoints.Attach(lake{backend, s.stores.at})
+	s.env.State, err = s.env.Internal.Checkpoints.Attach(lake{backend, s.stores.at})
 	return err
 }
 
 // confirmLake fails if another cluster has taken the lake over.
 func (s *files) confirmLake() error {
-	if s.env.Checkpoints == nil {
+	if s.env.Internal.Checkpoints == nil {
 		return nil
 	}
-	return asUnavailable(s.env.Checkpoints.Check())
+	return asUnavailable(s.env.Internal.Checkpoints.Check())
 }
 
 // flushEvery is how soon the checkpoint has the files that were begun or published since a
@@ -108,12 +108,12 @@ const flushShare = 10
 const flushTimeout = 5 * time.Second
 
 func (s *files) flushCheckpoint(ctx context.Context) {
-	if s.env.Checkpoints == nil {
+	if s.env.Internal.Checkpoints == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
 	defer cancel()
-	if err := s.env.Checkpoints.Flush(ctx); err != nil {
+	if err := s.env.Internal.Checkpoints.Flush(ctx); err != nil {
 		s.env.Log.Debug("cannot update the lake's checkpoint; the next commit does", "err", err)
 	}
 }

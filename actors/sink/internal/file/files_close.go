@@ -21,7 +21,7 @@ func (s *files) closer(ctx context.Context) {
 	retry := time.NewTimer(recoverWait)
 	defer retry.Stop()
 	var flush <-chan time.Time
-	if s.env.Checkpoints != nil {
+	if s.env.Internal.Checkpoints != nil {
 		flush = time.After(flushEvery)
 	}
 	for {

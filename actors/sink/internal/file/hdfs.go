@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/escape"
 	"github.com/sluicehq/sluice/actors/sink/internal/format"
+	"github.com/sluicehq/sluice/actors/sink/internal/private"
 	"github.com/sluicehq/sluice/actors/sink/internal/probe"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -54,6 +55,13 @@ type hdfs struct {
 
 	cannotWiden bool // as Verify has found
 }
+
+var (
+	_ private.DeadlineWatcher = (*hdfs)(nil)
+	_ private.Merger          = (*hdfs)(nil)
+	_ private.Planner         = (*hdfs)(nil)
+	_ private.Uploader        = (*hdfs)(nil)
+)
 
 // bucket is one folder and file prefix.
 type bucket struct {
@@ -109,7 +117,7 @@ func startHDFS(open Open, settings hdfsSettings, s topologies.Settings, env api.
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	h.stop = stop
-	*h.schemas = schemaStore{h.at, h.files.backend, ctx, env.Rehearsal}
+	*h.schemas = schemaStore{h.at, h.files.backend, ctx, env.Internal.Rehearsal}
 	h.Check = h.files.check
 	if !env.Compat && !env.VerifyOnly {
 		h.orphans.Go(func() { defer h.env.Recover(); h.adoptOrphans(ctx) })
@@ -125,7 +133,7 @@ func (h *hdfs) announce(s topologies.Settings) {
 	} else {
 		h.env.Log.Info("hdfs sink writes to a remote file system", "path", h.at.Store()+pattern)
 	}
-	if h.env.FlatPaths && h.namesHaveHeaders() && !s.Has(allowSlashProperty) {
+	if h.env.Internal.FlatPaths && h.namesHaveHeaders() && !s.Has(allowSlashProperty) {
 		h.env.Log.Warn("keeping the folder layout of an earlier release, where a slash in a header becomes _; " +
 			"set pathHeaderAllowSlash = true to make folders as Flume does, or false to keep this layout without the warning")
 	}
@@ -213,7 +221,7 @@ func (h *hdfs) deliverOnce(ctx context.Context, batch *api.Batch) error {
 
 func (h *hdfs) stage(ctx context.Context, batch *api.Batch) error {
 	now := time.Now()
-	h.wall = now.Add(h.env.Faults.ClockOffset())
+	h.wall = now.Add(h.env.Internal.Faults.ClockOffset())
 	for view, v := range batch.Views {
 		for i := v.First; i < v.First+v.Count; i++ {
 			h.placed = append(h.placed, nil)

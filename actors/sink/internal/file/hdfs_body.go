@@ -59,7 +59,7 @@ func (h *hdfs) loadBody(s *record.Slab, i int) (_ string, err error) {
 			return "", need
 		}
 	case h.fields != nil:
-		err = h.fields.Load(h.env.Schemas, s, i)
+		err = h.fields.Load(h.env.Internal.Schemas, s, i)
 	}
 	if err != nil && !schema.Retryable(err) {
 		err = undecodable{err}

@@ -33,7 +33,7 @@ func landEachIn(t *testing.T, folders string, d *schema.Decoder, settings map[st
 	settings["hdfs.timeZone"] = cmp.Or(settings["hdfs.timeZone"], "UTC")
 	for _, body := range bodies {
 		env := w.env(true)
-		env.Schemas = d
+		env.Internal.Schemas = d
 		s, err := file.HDFS(local.Open)(parquetSettings(dir+folders, settings), env)
 		if err != nil {
 			t.Fatal(err)

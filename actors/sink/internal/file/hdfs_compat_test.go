@@ -24,7 +24,7 @@ func TestCompatGivesFlumesZoneAndKeysOnlyToNewSinks(t *testing.T) {
 	} {
 		w, dir := &world{}, t.TempDir()
 		env := w.env(true)
-		env.Compat, env.FlatPaths = c.compat, c.earlier
+		env.Compat, env.Internal.FlatPaths = c.compat, c.earlier
 		texts := map[string]string{"hdfs.path": "file://" + dir + "/%z", "hdfs.timeZone": "UTC+8"}
 		s, err := file.HDFS(local.Open)(topologies.SettingsOf(kinds.Sink, "hdfs", texts), env)
 		if err != nil {

@@ -45,7 +45,7 @@ func TestHeadersMakeFoldersBelowThePath(t *testing.T) {
 			texts["pathHeaderAllowSlash"] = c.allow
 		}
 		env := w.env(true)
-		env.FlatPaths, env.Compat = c.flat, c.compat
+		env.Internal.FlatPaths, env.Compat = c.flat, c.compat
 		s, err := file.HDFS(local.Open)(topologies.SettingsOf(kinds.Sink, "hdfs", texts), env)
 		if err != nil {
 			t.Fatal(err)

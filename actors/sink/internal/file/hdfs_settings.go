@@ -58,7 +58,7 @@ const (
 
 func readHDFSSettings(s topologies.Settings, env api.Env) (hdfsSettings, error) {
 	h := hdfsSettings{
-		flumeTimes:   env.Compat && !env.FlatPaths,
+		flumeTimes:   env.Compat && !env.Internal.FlatPaths,
 		schemas:      new(schemaStore),
 		filePrefix:   s.String("hdfs.filePrefix"),
 		suffix:       s.String("hdfs.fileSuffix"),
@@ -129,7 +129,7 @@ const allowSlashProperty = "pathHeaderAllowSlash"
 func (h *hdfsSettings) readLayout(s topologies.Settings, env api.Env) {
 	chosen := s.Has(allowSlashProperty)
 	h.escapes.AllowSlash = chosen && s.Bool(allowSlashProperty)
-	h.escapes.Nested = h.namesHaveHeaders() && !env.FlatPaths && (h.escapes.AllowSlash || !chosen)
+	h.escapes.Nested = h.namesHaveHeaders() && !env.Internal.FlatPaths && (h.escapes.AllowSlash || !chosen)
 }
 
 func (h *hdfsSettings) namesHaveHeaders() bool { return strings.Contains(h.below+h.filePrefix, "%{") }

@@ -201,7 +201,7 @@ func (w *widener) decide(ctx context.Context, need *wideningNeed) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	job, optional := need.widening, need.Promotion || need.mends
-	if w.env.Rehearsal {
+	if w.env.Internal.Rehearsal {
 		w.acceptAlone(job)
 		return nil
 	}

@@ -45,7 +45,7 @@ func (k *knownTable) isSettled(c widen.Change) bool {
 // compare precedes a new file for the loaded row, which is that of record i. It fails with a
 // wideningNeed if the table or its files must change first. Under mu. It works on nil.
 func (w *widener) compare(ctx context.Context, s *record.Slab, i int) error {
-	if w == nil || w.store == nil || w.env.Rehearsal {
+	if w == nil || w.store == nil || w.env.Internal.Rehearsal {
 		return nil
 	}
 	columns := w.parquet.Columns()

@@ -146,7 +146,7 @@ type rewriteOwner struct {
 // Admit shares with the converter the turn of large files.
 func (o *rewriteOwner) Admit(size, memory int64) (done func()) {
 	endTurn := o.files.converter.takeTurn(size)
-	lease := o.env.Schemas.Pool().Lease()
+	lease := o.env.Internal.Schemas.Pool().Lease()
 	lease.Resize(memory)
 	return func() {
 		lease.Release()

@@ -14,7 +14,6 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/format"
-	"github.com/sluicehq/sluice/actors/sink/internal/private"
 	"github.com/sluicehq/sluice/internal/client/stall"
 	"github.com/sluicehq/sluice/internal/task"
 )
@@ -279,8 +278,3 @@ func (s *files) recoverRepack(original Record, found Recovered) (Record, Recover
 	original.Output = nil
 	return original, found, s.stores.of(out).Discard(out)
 }
-
-var (
-	_ private.DeadlineWatcher = (*hdfs)(nil)
-	_ private.DeadlineWatcher = (*fileRoll)(nil)
-)

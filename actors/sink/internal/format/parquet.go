@@ -108,7 +108,7 @@ func NewParquet(settings topologies.Settings) (*Parquet, error) {
 }
 
 // Attach gives p the sink's registry and counters.
-func (p *Parquet) Attach(env api.Env) { p.schemas, p.counters = env.Schemas, env.Counters }
+func (p *Parquet) Attach(env api.Env) { p.schemas, p.counters = env.Internal.Schemas, env.Counters }
 
 // plainInput is the input json without a schema.
 const plainInput = "plain"

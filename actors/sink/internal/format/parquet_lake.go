@@ -54,7 +54,7 @@ func (p *Parquet) OpenLake(env api.Env, pattern string) (err error) {
 			o.Reserved = append(o.Reserved, "_"+c.name)
 		}
 	}
-	if p.fixed != nil && !p.fixed.has(p.folders...) && (p.lake != "auto" || env.Checkpoints == nil) { // it needs no state
+	if p.fixed != nil && !p.fixed.has(p.folders...) && (p.lake != "auto" || env.Internal.Checkpoints == nil) { // it needs no state
 		if p.lake == "auto" && !isFromEarlierRelease(env) {
 			p.lake = "strict"
 			clear(p.layouts)
@@ -80,7 +80,7 @@ func (p *Parquet) OpenLake(env api.Env, pattern string) (err error) {
 	if p.lake != "auto" {
 		o.Inherited, o.Strict = new(p.lake == "existing"), new(p.lake == "strict")
 	}
-	o.Memory, o.OnDrop = env.Schemas.Pool(), func() { clear(p.layouts) }
+	o.Memory, o.OnDrop = env.Internal.Schemas.Pool(), func() { clear(p.layouts) }
 	p.tables = t
 	t.Set, err = table.NewSet(o, env.State)
 	return err
@@ -88,7 +88,7 @@ func (p *Parquet) OpenLake(env api.Env, pattern string) (err error) {
 
 // isFromEarlierRelease reports whether the store knows the sink, or one whose work it may continue,
 // from a release up to da169a4f. Those had neither nested paths nor strict files.
-func isFromEarlierRelease(env api.Env) bool { return env.FlatPaths }
+func isFromEarlierRelease(env api.Env) bool { return env.Internal.FlatPaths }
 
 // CloseLake follows an OpenLake that has succeeded. It works on nil.
 func (p *Parquet) CloseLake() {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/internal/checkpoint"
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/actors/sink/internal/private"
 	"github.com/sluicehq/sluice/internal/schema/columnname"
 	"github.com/sluicehq/sluice/internal/schema/formats"
 	"github.com/sluicehq/sluice/internal/testing/parquettest"
@@ -54,15 +55,15 @@ func TestOnlyALakeThatIsKnownToBeNewIsStrict(t *testing.T) {
 		lake   string
 		strict bool
 	}{
-		"a new topic channel":               {api.Env{Checkpoints: topicChannel{}}, "auto", true},
-		"the same after a restart":          {api.Env{Checkpoints: topicChannel{delivered: true}, State: api.State{"tables": []byte("strict")}}, "auto", true},
-		"one that has delivered":            {api.Env{Checkpoints: topicChannel{delivered: true}}, "auto", false},
-		"one that a release has begun":      {api.Env{Checkpoints: topicChannel{}, State: api.State{"tables": []byte("new")}}, "auto", false},
-		"a new one in an older agent":       {api.Env{Checkpoints: topicChannel{}, FlatPaths: true}, "auto", true},
-		"the setting of that release":       {api.Env{Checkpoints: topicChannel{}}, "new", false},
+		"a new topic channel":               {api.Env{Internal: private.Env{Checkpoints: topicChannel{}}}, "auto", true},
+		"the same after a restart":          {api.Env{Internal: private.Env{Checkpoints: topicChannel{delivered: true}}, State: api.State{"tables": []byte("strict")}}, "auto", true},
+		"one that has delivered":            {api.Env{Internal: private.Env{Checkpoints: topicChannel{delivered: true}}}, "auto", false},
+		"one that a release has begun":      {api.Env{Internal: private.Env{Checkpoints: topicChannel{}}, State: api.State{"tables": []byte("new")}}, "auto", false},
+		"a new one in an older agent":       {api.Env{Internal: private.Env{Checkpoints: topicChannel{}, FlatPaths: true}}, "auto", true},
+		"the setting of that release":       {api.Env{Internal: private.Env{Checkpoints: topicChannel{}}}, "new", false},
 		"a new sink behind another channel": {api.Env{}, "auto", true},
-		"an older one":                      {api.Env{FlatPaths: true}, "auto", false},
-		"the same with the setting":         {api.Env{FlatPaths: true}, "strict", true},
+		"an older one":                      {api.Env{Internal: private.Env{FlatPaths: true}}, "auto", false},
+		"the same with the setting":         {api.Env{Internal: private.Env{FlatPaths: true}}, "strict", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			file := landed(t, begunParquet(t, c.env, map[string]string{"schema": text, "lake": c.lake}), slab)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/actors/sink/internal/private"
 	"github.com/sluicehq/sluice/actors/sink/internal/typed"
 	"github.com/sluicehq/sluice/internal/load/measure"
 	"github.com/sluicehq/sluice/internal/schema"
@@ -30,7 +31,7 @@ func parquetWith(t testing.TB, d *schema.Decoder, settings map[string]string) *P
 	if err != nil {
 		t.Fatal(err)
 	}
-	env := api.Env{Schemas: d, Counters: new(api.Counters)}
+	env := api.Env{Internal: private.Env{Schemas: d}, Counters: new(api.Counters)}
 	p.Attach(env)
 	if err := p.OpenLake(env, "/lake/%{topic}/part=%Y/file"); err != nil {
 		t.Fatal(err)

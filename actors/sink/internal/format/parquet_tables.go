@@ -58,7 +58,7 @@ func (b *typedBody) unwrap() (err error) {
 func (t *tables) read(s *record.Slab, i int) (b typedBody, err error) {
 	if t.connect != nil {
 		b.Value, err = t.connect.Read(s.Body(i))
-	} else if b.schema, b.payload, err = t.opener.Open(context.Background(), t.env.Schemas, s, i); err == nil {
+	} else if b.schema, b.payload, err = t.opener.Open(context.Background(), t.env.Internal.Schemas, s, i); err == nil {
 		b.Value, err = typed.Read(b.schema, t.room[:], b.payload)
 	}
 	if err == nil && t.unwrap {
@@ -106,7 +106,7 @@ func (t *tables) load(r *parquetRow, dst []byte, s *record.Slab, i int) error {
 }
 
 func (t *tables) getVersions() ([]*datum.Type, error) {
-	return typed.Versions(context.Background(), t.env.Schemas, t.slab, t.index)
+	return typed.Versions(context.Background(), t.env.Internal.Schemas, t.slab, t.index)
 }
 
 // begin finds out whether an earlier release has written to the lake and, if a topic channel
@@ -116,13 +116,13 @@ func (t *tables) begin(ctx context.Context, withSchemas bool) error {
 		t.Begin(false, table.Recent{})
 		return nil
 	}
-	if t.env.Checkpoints == nil {
+	if t.env.Internal.Checkpoints == nil {
 		t.Begin(isFromEarlierRelease(t.env), table.Recent{})
 		return nil
 	}
 	var recent table.Recent
 	var outage error
-	inherited, err := t.env.Checkpoints.Recent(ctx, func(s *record.Slab, i int) {
+	inherited, err := t.env.Internal.Checkpoints.Recent(ctx, func(s *record.Slab, i int) {
 		if !withSchemas || outage != nil {
 			return
 		}

@@ -41,7 +41,7 @@ func New(s topologies.Settings, env api.Env) (api.Sink, error) {
 		return nil, err
 	}
 	k := &sink{settings: settings, env: env, ids: identifier{env: env}}
-	if env.Rehearsal {
+	if env.Internal.Rehearsal {
 		return rehearsal{k}, nil
 	}
 	k.client = hbase.New(settings.config)

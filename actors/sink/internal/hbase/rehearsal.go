@@ -6,7 +6,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/api"
 )
 
-// rehearsal is the sink under api.Env.Rehearsal: it makes and checks rows, and sends none.
+// rehearsal is the sink under private.Env.Rehearsal: it makes and checks rows, and sends none.
 type rehearsal struct{ k *sink }
 
 func (r rehearsal) Deliver(ctx context.Context, batch *api.Batch) error {

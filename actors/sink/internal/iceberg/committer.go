@@ -183,7 +183,7 @@ func (c *committer) finishTable(ctx context.Context, p *pending) error {
 		case stepConfirm:
 			err = c.confirmOwner(ctx)
 		case stepCommit:
-			err = c.env.Checkpoints.Check()
+			err = c.env.Internal.Checkpoints.Check()
 		}
 		if err == nil {
 			err = w.commit(ctx, t, p, c.checkpoints.next())
@@ -222,7 +222,7 @@ func (c *committer) findRenamed(ctx context.Context, p *pending, w *tableWriter)
 
 // confirmOwner fails if another cluster has taken over the tables as they were last loaded, or another node the channel.
 func (c *committer) confirmOwner(ctx context.Context) error {
-	if err := c.env.Checkpoints.Check(); err != nil {
+	if err := c.env.Internal.Checkpoints.Check(); err != nil {
 		return err
 	}
 	return c.env.Keep(ctx, api.State{})

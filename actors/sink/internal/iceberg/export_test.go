@@ -24,7 +24,7 @@ func (soleChannel) Check() error { return nil }
 func NewTable(t *testing.T) (open func(api.Env) (api.Sink, error), read func() []string) {
 	r := newRig(t, "t")
 	open = func(env api.Env) (api.Sink, error) {
-		env.Checkpoints, env.ScratchDir = soleChannel{&session{rig: r, run: context.Background()}, env.State}, t.TempDir()
+		env.Internal.Checkpoints, env.ScratchDir = soleChannel{&session{rig: r, run: context.Background()}, env.State}, t.TempDir()
 		return start(&r.set, env, &faulty{Catalog: r.catalog})
 	}
 	return open, func() []string { return r.query("t", "v") }

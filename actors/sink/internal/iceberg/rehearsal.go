@@ -10,7 +10,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
 )
 
-// rehearsal is the sink under api.Env.Rehearsal: it makes tables and rows, and commits no row.
+// rehearsal is the sink under private.Env.Rehearsal: it makes tables and rows, and commits no row.
 // It leaves the channel's checkpoints to the stand-in.
 type rehearsal struct {
 	env    api.Env

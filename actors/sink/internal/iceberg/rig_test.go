@@ -23,6 +23,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/datafile"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/snapshot"
+	"github.com/sluicehq/sluice/actors/sink/internal/private"
 	"github.com/sluicehq/sluice/actors/sink/internal/refusal"
 	"github.com/sluicehq/sluice/actors/sink/internal/rewrite"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
@@ -256,7 +257,7 @@ func (r *rig) tryStart() (*node, error) {
 	r.journal.mu.Unlock()
 	made, err := start(&r.set, api.Env{
 		Log: slog.New(slog.DiscardHandler), Counters: &r.counters, State: r.journal.backup().values, Keep: n.session.keep,
-		Checkpoints: n.session, ScratchDir: r.t.TempDir(),
+		Internal: private.Env{Checkpoints: n.session}, ScratchDir: r.t.TempDir(),
 		DeadLetter: func(_ *record.Slab, _ int, _, reason string) { r.letters = append(r.letters, reason) },
 	}, n.catalog)
 	if err != nil {

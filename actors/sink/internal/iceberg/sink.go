@@ -64,7 +64,7 @@ func New(s topologies.Settings, env api.Env) (api.Sink, error) {
 	if err != nil || env.ValidateOnly {
 		return nil, err
 	}
-	set.catalog.Log, set.rows.Log, set.rows.Schemas = env.Log, env.Log, env.Schemas
+	set.catalog.Log, set.rows.Log, set.rows.Schemas = env.Log, env.Log, env.Internal.Schemas
 	set.rows.NoTime = &env.Counters.TimestampMissing
 	set.catalog.InUse = hasTablesAt(env.State, set.place())
 	c, err := catalog.Open(set.catalog)
@@ -79,8 +79,8 @@ func New(s topologies.Settings, env api.Env) (api.Sink, error) {
 
 // start takes over c.
 func start(set *settings, env api.Env, c catalog.Catalog) (api.Sink, error) {
-	topics, ok := env.Checkpoints.(checkpoint.Topics)
-	if ok && env.Rehearsal {
+	topics, ok := env.Internal.Checkpoints.(checkpoint.Topics)
+	if ok && env.Internal.Rehearsal {
 		return newRehearsal(set, env, c, topics), nil
 	}
 	if !ok || env.ScratchDir == "" {
@@ -99,7 +99,7 @@ func start(set *settings, env api.Env, c catalog.Catalog) (api.Sink, error) {
 		set: set, env: env, tables: tables, checkpoints: &checkpointStore{ctx: s.running, tables: tables}, status: s.status,
 		scratch: scratch, sources: topicSources{set, topics}, index: upsert.NewIndex(scratch), writers: map[string]*tableWriter{},
 	}
-	s.router.keys = primaryKeys{options: set.rows, recent: env.Checkpoints.Recent}
+	s.router.keys = primaryKeys{options: set.rows, recent: env.Internal.Checkpoints.Recent}
 	s.backlog = newBacklog(1, scratch)
 	if err := s.attach(topics.Topics()); err != nil {
 		s.Abandon()
@@ -147,7 +147,7 @@ func (s *sink) attach(topics []string) error {
 		}
 		names = append(names, name)
 	}
-	state, err := s.env.Checkpoints.Attach(c.checkpoints)
+	state, err := s.env.Internal.Checkpoints.Attach(c.checkpoints)
 	if err != nil {
 		return err
 	}
@@ -299,7 +299,11 @@ func (s *sink) UnpublishedFiles(state api.State) map[string]bool {
 // Skipped is for a redrive too. No record is read twice.
 func (s *sink) Skipped() []record.Offset { return nil }
 
-var _ private.DeadlineWatcher = (*sink)(nil)
+var (
+	_ private.DeadlineWatcher = (*sink)(nil)
+	_ private.Merger          = (*sink)(nil)
+	_ private.Planner         = (*sink)(nil)
+)
 
 // StopBy ends the last commit when the node must stop. The next run finishes or repeats it.
 func (s *sink) StopBy(deadline time.Time) {

@@ -525,7 +525,7 @@ func TestARedriveWidensOnceTheCauseIsGone(t *testing.T) {
 func TestARehearsalAcceptsWiderColumns(t *testing.T) {
 	r := newRig(t, "t")
 	env := api.Env{
-		Log: r.set.rows.Log, Counters: &r.counters, Rehearsal: true, Checkpoints: &session{rig: r},
+		Log: r.set.rows.Log, Counters: &r.counters, Internal: private.Env{Rehearsal: true, Checkpoints: &session{rig: r}},
 		Keep:       func(context.Context, api.State) error { return nil },
 		DeadLetter: func(_ *record.Slab, _ int, _, reason string) { r.letters = append(r.letters, reason) },
 	}

@@ -74,7 +74,7 @@ func (k *kafka) Deliver(ctx context.Context, batch *api.Batch) error {
 		slab *record.Slab
 		i    int
 	}
-	k.route.sendTime = k.env.Faults.Now().UnixMilli()
+	k.route.sendTime = k.env.Internal.Faults.Now().UnixMilli()
 	records, events := make([]*kgo.Record, 0, batch.Len()), make([]event, 0, batch.Len())
 	err := batch.Each(func(s *record.Slab, i int) error {
 		r, err := k.route.record(s, i)

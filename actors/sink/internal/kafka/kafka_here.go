@@ -115,7 +115,7 @@ func (k *kafkaHere) Deliver(ctx context.Context, batch *api.Batch) error {
 
 func (k *kafkaHere) deliver(ctx context.Context, batch *api.Batch) error {
 	k.delivery++
-	k.route.sendTime = k.env.Faults.Now().UnixMilli()
+	k.route.sendTime = k.env.Internal.Faults.Now().UnixMilli()
 	err := k.begin(ctx, batch)
 	k.guard.begin(batch)
 	for n := range batch.Views {
@@ -268,7 +268,7 @@ func (k *kafkaHere) add(ctx context.Context, s *record.Slab, i int, at int64) er
 // topic it goes first.
 func (k *kafkaHere) pack(ctx context.Context, f *feed, e *kafkaEvent, value []byte, at int64) error {
 	config := f.ref.Config()
-	if err := allowed(&config, e, k.env.Faults); err != nil {
+	if err := allowed(&config, e, k.env.Internal.Faults); err != nil {
 		return err
 	}
 	if config.Schemas.On() {
@@ -301,7 +301,7 @@ func (k *kafkaHere) pack(ctx context.Context, f *feed, e *kafkaEvent, value []by
 
 // checkSchemas does for this path what the broker does for a Produce request.
 func (k *kafkaHere) checkSchemas(ctx context.Context, rules schema.Rules, topic string, key, value []byte) error {
-	err := rules.Check(ctx, k.env.Schemas, topic, key, value, func(yield func(name, value []byte) bool) {
+	err := rules.Check(ctx, k.env.Internal.Schemas, topic, key, value, func(yield func(name, value []byte) bool) {
 		for _, h := range k.headers {
 			if !yield([]byte(h.Name), h.Value) {
 				return

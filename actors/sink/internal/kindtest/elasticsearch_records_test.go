@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/actors/sink/internal/private"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/schema/schematest"
 )
@@ -34,13 +35,13 @@ func TestAnIndexEndsWithTheLastValueOfEachKey(t *testing.T) {
 		batch.Views[0].Slab.SetHeader(i, "key", []byte(key))
 	}
 	down := &schema.Client{Send: func(context.Context, string, string, []byte) ([]byte, error) { return nil, schema.ErrUnavailable }}
-	s, err := tryNewSink(t, api.Env{Schemas: schema.NewDecoder(down, nil)}, f.URL, settings)
+	s, err := tryNewSink(t, api.Env{Internal: private.Env{Schemas: schema.NewDecoder(down, nil)}}, f.URL, settings)
 	if err != nil {
 		t.Fatal(err)
 	}
 	s.mustFail(batch, "registry is unavailable")
 
-	s, err = tryNewSink(t, api.Env{Schemas: d}, f.URL, settings)
+	s, err = tryNewSink(t, api.Env{Internal: private.Env{Schemas: d}}, f.URL, settings)
 	if err != nil {
 		t.Fatal(err)
 	}

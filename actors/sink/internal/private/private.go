@@ -51,3 +51,19 @@ type Merged struct {
 
 // ErrNoTable is the answer of a sink whose records do not decide on its columns.
 var ErrNoTable = errors.New("it keeps no table whose columns follow the records: name an iceberg sink, or an hdfs sink with the parquet serializer and no schema")
+
+// Uploader is a sink that commits events before they are in its store. Any goroutine may call it.
+type Uploader interface {
+	// Unpublished counts the committed events of a topic channel whose objects do not exist yet.
+	Unpublished() int64
+	// CloseFiles finishes the open files, so that their upload begins.
+	CloseFiles()
+}
+
+// Planner is a Durable sink that can say when to commit. It is asked where
+// api.Env.Portable is set: nothing is then held in memory until the commit.
+type Planner interface {
+	// CommitAt is when Pending should be called next; the zero time is not before
+	// more is delivered.
+	CommitAt() time.Time
+}

@@ -182,6 +182,8 @@ func (k *kafka) Settled(at api.Checkpoint) {
 
 func (k *kafka) Problem() *api.Problem { return (*api.Problem)(k.consumer.Problem()) }
 
+var _ kafkaclient.SkipReporter = (*kafka)(nil)
+
 func (k *kafka) Skipped() string { return k.consumer.Skipped() }
 
 func sizeOf(records []*kgo.Record) (n int) {

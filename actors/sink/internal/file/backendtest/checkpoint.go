@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/checkpoint"
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
+	"github.com/sluicehq/sluice/actors/sink/internal/private"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -65,7 +66,7 @@ func keepsCheckpoint(t *testing.T, d Destination) {
 	for range 2 {
 		taker := new(storeTaker)
 		s, err := newSink("hdfs", new(process).open(d), hdfsProperties(d.Dir, "0"), api.Env{
-			Log: slog.New(slog.DiscardHandler), Replays: true, Portable: true, Counters: &api.Counters{}, Checkpoints: taker,
+			Log: slog.New(slog.DiscardHandler), Replays: true, Portable: true, Counters: &api.Counters{}, Internal: private.Env{Checkpoints: taker},
 		})
 		if err != nil {
 			t.Fatal(err)

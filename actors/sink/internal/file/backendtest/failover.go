@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
+	"github.com/sluicehq/sluice/actors/sink/internal/private"
 	"github.com/sluicehq/sluice/internal/testing/parquettest"
 )
 
@@ -121,8 +122,8 @@ func (c *topicChannel) run(ctx context.Context, p *process) (err error) {
 	}
 	s, err := newSink("hdfs", p.open(c.Destination), properties, api.Env{
 		Log: slog.New(slog.DiscardHandler), Name: "k1", State: state, Replays: true, Portable: true, Counters: &api.Counters{},
-		Keep:        func(_ context.Context, state api.State) error { return commit(state, 0) },
-		Checkpoints: checkpoints{c, state},
+		Keep:     func(_ context.Context, state api.State) error { return commit(state, 0) },
+		Internal: private.Env{Checkpoints: checkpoints{c, state}},
 	})
 	if err != nil {
 		return err

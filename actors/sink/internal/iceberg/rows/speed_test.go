@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/format"
+	"github.com/sluicehq/sluice/actors/sink/internal/private"
 	"github.com/sluicehq/sluice/internal/load/measure"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -57,7 +58,7 @@ func (w workload) lake(t testing.TB) *format.Parquet {
 	}
 	p, err := format.NewParquet(topologies.SettingsOf(kinds.Serializer, "parquet", settings))
 	w.sink.must(err)
-	w.sink.must(p.OpenLake(api.Env{Schemas: w.sink.options.Schemas}, "/lake/%{topic}/file"))
+	w.sink.must(p.OpenLake(api.Env{Internal: private.Env{Schemas: w.sink.options.Schemas}}, "/lake/%{topic}/file"))
 	t.Cleanup(p.CloseLake)
 	return p
 }
