@@ -41,7 +41,7 @@ func OpenIdentities(dir string, deadLetters *deadletter.Store, logs ...string) *
 }
 
 // BeginIdentities follows the opening of a store in which agents may run. If nothing was ever
-// written to it, it records that, so that they are not taken for agents of an earlier release.
+// written to it, it records that no agent has run there: see rename.File.Begin.
 func BeginIdentities(dir string, store *persistence.Store) error {
 	if store.OpenedAt() > 0 {
 		return nil

@@ -32,8 +32,8 @@ func recordIDs(letters []deadletter.Letter, hasPoll func(string) bool) []recordI
 	return ids
 }
 
-// recordIDOf goes by the content of a letter whose poll a rollback has undone, or that has no Record, as
-// earlier releases wrote them. Its headers alone could name a record of a deleted topic, or of another cluster.
+// recordIDOf goes by the content of a letter whose poll a rollback has undone, or whose optional
+// Record is missing. Its headers alone could name a record of a deleted topic, or of another cluster.
 func recordIDOf(l *deadletter.Letter, hasPoll func(string) bool) recordID {
 	poll, id, _ := strings.Cut(l.Record, pollSeparator)
 	if at := strings.LastIndexByte(id, '/'); at > 0 && hasPoll(poll) {

@@ -10,7 +10,7 @@ type Losses struct {
 	total  int64
 }
 
-// Note counts a file's events as lost. A file of an older version, with no count, has one.
+// Note counts a file's events as lost. events is 0 if their number is unknown, and then counts as one.
 func (l *Losses) Note(file string, events int64) {
 	if l == nil {
 		return

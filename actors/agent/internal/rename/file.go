@@ -85,16 +85,6 @@ func (f *File) Write(table Table) error {
 	return f.write(table)
 }
 
-// Begin records that no agent has run in a new store, unless there is a table already.
-func (f *File) Begin() error {
-	table, err := f.Read()
-	if err != nil || len(table) > 0 {
-		return err
-	}
-	f.Partial = false
-	return f.write(Table{})
-}
-
 func (f *File) write(table Table) error {
 	agents, err := json.Marshal(table)
 	if err != nil {

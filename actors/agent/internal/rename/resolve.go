@@ -29,8 +29,7 @@ type Names struct{ Agent, Component string }
 // name; without agents it undeploys that. IDs that t has are the cluster's decision, and are kept.
 // busy are the state names of the agents that run for other topologies.
 //
-// stored are the state names of the channels in the store. Those that the table lacks are from an
-// earlier release or an import. Only their names lead to them, so such a name is never a rename.
+// stored are the state names of the channels in the store; see unlistedAgents.
 func (table Table) Resolve(t *topologies.Topology, busy []string, stored ...Names) Result {
 	return table.resolve(t, busy, stored, false)
 }
@@ -52,12 +51,7 @@ func (table Table) resolve(t *topologies.Topology, busy []string, stored []Names
 	})
 	own := filter(available, func(a *Agent) bool { return !a.Removed && sameTopology(a, origin) })
 	idle := filter(available, func(a *Agent) bool { return !slices.Contains(own, a) && mayFollow(a, origin) })
-	var unlisted []string
-	for _, s := range stored {
-		if table.Agent(s.Agent) == nil && table.Named(s.Agent) == nil {
-			unlisted = append(unlisted, s.Agent)
-		}
-	}
+	unlisted := table.unlistedAgents(stored)
 	agents := matchAgents(known, own, idle, filter(next, func(a *Agent) bool { return !slices.Contains(unlisted, a.Name) }))
 
 	r := Result{From: map[string]Names{}, Warnings: map[string]string{}}
@@ -105,16 +99,6 @@ func (table Table) resolve(t *topologies.Topology, busy []string, stored []Names
 	slices.SortStableFunc(r.Table, byPresenceAndName)
 	r.Topology = identified(t, next)
 	return r
-}
-
-// renamable returns the components of next, without the channels that return to a log that old does not list.
-func renamable(old, next *Agent, stored []Names) []*Component {
-	return filter(next.Components, func(c *Component) bool {
-		listed := slices.ContainsFunc(old.Components, func(o *Component) bool {
-			return o.Category == kinds.Channel && (o.Name == c.Name || o.State == c.Name)
-		})
-		return c.Category != kinds.Channel || listed || !slices.Contains(stored, Names{old.State, c.Name})
-	})
 }
 
 // byPresenceAndName keeps a table the same when each of its topologies is resolved again.

@@ -105,16 +105,6 @@ func (r review) warnOfOthers(others []*Agent) {
 	}
 }
 
-// warnOfUnlisted compares the new agents with those that only an earlier release has run.
-func (r review) warnOfUnlisted(agents []string) {
-	for _, n := range presentIn(r.agents.unpaired()) {
-		if len(agents) > 0 && keepsEvents(n.Component) {
-			r.warnings[n.String()] = fmt.Sprintf("it does not get the events that an earlier release has stored for agent %s; "+
-				"if this is a rename, run that agent under its old name first", slices.Min(agents))
-		}
-	}
-}
-
 // isNew also holds for a component that returns, since its state is out of date.
 func (r review) isNew(n placed) bool {
 	return r.from[n.Component] == nil || r.from[n.Component].Removed

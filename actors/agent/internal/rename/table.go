@@ -146,8 +146,8 @@ func (t Table) WithAgentRenamed(from, to string) Table {
 	case t.Named(to) != nil:
 	case a != nil:
 		a.Name = to
-	case t.Agent(from) == nil: // an earlier release has run it
-		next = append(next, &Agent{Entry: Entry{Name: to, Identity: topologies.Identity{ID: from, State: from}, Removed: true}})
+	case t.Agent(from) == nil:
+		next = append(next, unlistedAgent(from, to))
 	}
 	return next
 }
