@@ -1,7 +1,6 @@
 package fleet
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -77,18 +76,9 @@ func (t topologyState) knows(o Origin) bool {
 
 // keepNewer changes o so that the host keeps the topologies in which it is ahead, and notes them in r.
 func keepNewer(o *Orders, r *Report, stateOf func(topology string) topologyState) {
-	lastGood, earlierRelease := r.LastGood, r.LastGood == nil
-	if earlierRelease {
-		lastGood = map[string]LastGood{}
-		for _, t := range r.Topologies {
-			if version := cmp.Or(t.Version, t.Wanted); version > 0 {
-				lastGood[t.Name] = LastGood{Origin: Origin{Version: version}, Trial: true}
-			}
-		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(lastGood)) {
+	for _, name := range slices.Sorted(maps.Keys(r.LastGood)) {
 		isIt := func(a Assignment) bool { return a.Topology == name }
-		have, assigned := lastGood[name], slices.ContainsFunc(o.Topologies, isIt)
+		have, assigned := r.LastGood[name], slices.ContainsFunc(o.Topologies, isIt)
 		if have.Stopped && !assigned {
 			continue
 		}
@@ -101,23 +91,10 @@ func keepNewer(o *Orders, r *Report, stateOf func(topology string) topologyState
 			if t.running && t.reverts(have, t.target) {
 				r.Skips = append(r.Skips, name)
 			}
-		case !assigned && !earlierRelease:
+		case !assigned:
 			o.Topologies = append(o.Topologies, Assignment{Topology: name, Release: Release{Origin: t.want}})
 		}
 	}
-	if earlierRelease && len(r.Ahead) > 0 {
-		keepAll(o, r)
-	}
-}
-
-// keepAll is for a host that does not know Assignment.Keep, and so takes all orders or none.
-func keepAll(o *Orders, r *Report) {
-	for _, a := range o.Topologies {
-		if len(r.Ahead) > 1 || r.Ahead[0] != a.Topology {
-			r.Skips = append(r.Skips, a.Topology)
-		}
-	}
-	o.Assigned, o.Topologies = r.Assigned, nil
 }
 
 func describeAhead(name string, have LastGood, t topologyState) string {

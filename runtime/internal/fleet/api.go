@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/internal/release"
 )
 
 // Fleet is the hosts of a cluster at one moment.
@@ -99,6 +100,7 @@ type FleetHost struct {
 	Node      string            `json:"node,omitempty"` // that it is connected to
 	Address   string            `json:"address,omitempty"`
 	Version   string            `json:"version,omitempty"`
+	Release   release.Number    `json:"release,omitempty"`
 	LastSeen  time.Time         `json:"lastSeen,omitzero"`
 	Local     bool              `json:"local,omitempty"`     // it runs its own files, and takes no deployments
 	Ephemeral bool              `json:"ephemeral,omitempty"` // as its token is

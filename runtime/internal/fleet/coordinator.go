@@ -188,17 +188,3 @@ func (c *coordinator) forgetEphemeral(ctx context.Context, now time.Time) {
 		}
 	}
 }
-
-const upgradeTokensEvery = 10 * time.Second
-
-func (c *coordinator) upgradeTokens(ctx context.Context, now time.Time) {
-	if now.Sub(c.tokensChecked) < upgradeTokensEvery {
-		return
-	}
-	c.tokensChecked = now
-	ctx, cancel := context.WithTimeout(ctx, upgradeTokensEvery)
-	defer cancel()
-	if err := c.beginRemovals(ctx, now); err != nil {
-		c.node.Log.Debug("cannot update join tokens; retrying", "err", err)
-	}
-}

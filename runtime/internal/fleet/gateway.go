@@ -17,6 +17,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/membudget"
+	"github.com/sluicehq/sluice/internal/release"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/text/servertext"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
@@ -207,9 +208,9 @@ func (g *gateway) hello(ctx context.Context, s *session, text []byte) (*Greeting
 	var hello Hello
 	err := json.Unmarshal(text, &hello)
 	version := fmt.Sprintf("%.64s", servertext.OneLine(hello.Version))
-	if hello.Protocol != Protocol && hello.Protocol != ProtocolRenamed {
-		older := map[bool]string{true: "host", false: "cluster"}[hello.Protocol < Protocol]
-		return nil, Refuse("the host's sluice %s has fleet protocol %d, and the cluster's %s has %d; upgrade the %s", version, hello.Protocol, g.node.Version, Protocol, older)
+	if err := hello.check(version, g.node.Version); err != nil { // before enroll, so that it uses up no token
+		g.refusals.note(s.login, err.Error(), time.Now())
+		return nil, err
 	}
 	if err = cmp.Or(err, topologies.CheckLabels(hello.Labels)); err != nil {
 		return nil, Refuse("%v", err)
@@ -237,7 +238,7 @@ func (g *gateway) hello(ctx context.Context, s *session, text []byte) (*Greeting
 	if err != nil {
 		return nil, err
 	}
-	m := &member{storedHost: host, generation: generation.ID, version: version}
+	m := &member{storedHost: host, generation: generation.ID, version: version, release: hello.Release.OrPrevious()}
 	if warning != "" {
 		m.warnings = append(m.warnings, warning)
 	}
@@ -245,11 +246,10 @@ func (g *gateway) hello(ctx context.Context, s *session, text []byte) (*Greeting
 		m.warnings = append(m.warnings, fmt.Sprintf("the host runs sluice %s and node %s runs %s; a topology may use only what both know", version, g.node.Name, g.node.Version))
 	}
 	s.claim.CompareAndSwap(nil, new(crand.Text()))
-	if hello.Parts {
-		g.multiplex(s)
-	}
+	g.multiplex(s)
 	s.member.Store(m)
-	return &Greeting{host.Welcome, Membership{Generation: generation, Joined: host.Joined, Ephemeral: g.ephemeral(g.image(), host)}, hello.Parts}, nil
+	membership := Membership{Generation: generation, Joined: host.Joined, Ephemeral: g.ephemeral(g.image(), host)}
+	return &Greeting{Welcome: host.Welcome, Membership: membership, Release: release.Current, Parts: true}, nil
 }
 
 func (g *gateway) report(s *session, m *member, text []byte) (*Orders, error) {

@@ -52,7 +52,7 @@ func Reassemble(m *mux.Mux, payload []byte) (whole []byte, ok bool, err error) {
 	return whole, whole != nil, err
 }
 
-// multiplex has a session exchange parts with its host, which has offered that.
+// multiplex has a session exchange parts with its host.
 func (g *gateway) multiplex(s *session) {
 	m := NewMux(func(payload []byte) { g.port.publish(s.client, payload) }, 0)
 	m.Split(true)

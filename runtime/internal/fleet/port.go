@@ -53,7 +53,7 @@ func (p *port) listen(addr string) (bound string, err error) {
 	p.password = crand.Text()
 	p.server, err = server.NewServer(&server.Options{
 		Host: at.IP.String(), Port: at.Port, NoLog: true, NoSigs: true, NoSystemAccount: true, NoHeaderSupport: true,
-		WriteDeadline: sessionTimeout, // a host of an earlier release gets its topologies in one write
+		WriteDeadline: sessionTimeout, // a slow link is for sweep to end, which sees whether parts move
 		MaxPayload:    mux.MaxMessageBytes, MaxConn: 2 * MaxHosts, MaxSubs: 1, NoSublistCache: true,
 		CustomClientAuthentication: p, AuthTimeout: CallTimeout.Seconds(), TLSTimeout: HandshakeTimeout.Seconds(),
 		TLSConfig: &tls.Config{MinVersion: tls.VersionTLS13, GetConfigForClient: p.queue, GetCertificate: p.certificate, SessionTicketsDisabled: true},

@@ -78,9 +78,6 @@ func (s *Service) Precheck(ctx context.Context, p *HostPlan, topology, stored st
 		}
 	}
 	s.checkACLs(p, hosts, stored)
-	if r := s.rollouts.get(s.image(), topology).value; r != nil {
-		checkRenames(p, hosts, r.Stable, release)
-	}
 	return nil
 }
 
@@ -123,7 +120,7 @@ func (p *HostPlan) addProblem(host, reason string, isError bool) {
 	p.Problems[at].Hosts++
 }
 
-// precheckAll returns the answers by host. One that does not answer, or is of an earlier release, is left out.
+// precheckAll returns the answers by host. One that does not answer is left out.
 func (g *gateway) precheckAll(ctx context.Context, q prechecks) map[string]string {
 	ctx, cancel := context.WithTimeout(ctx, precheckTimeout)
 	defer cancel()

@@ -9,16 +9,13 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/release"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/runtime/internal/tunnel"
 )
 
-// Protocol changes only when hosts and nodes of different releases cannot work together.
+// Protocol numbers the format of frames and calls. A node refuses a host with another.
 const Protocol = 1
-
-// ProtocolRenamed is what a host states whose name has changed. A node of an earlier release must
-// refuse it, as it could not tell it from a clone.
-const ProtocolRenamed = 101
 
 // Limits of the protocol.
 const (
@@ -141,16 +138,29 @@ var (
 // Hello is a connection's first call. The host's name, secret and token are in the NATS login.
 type Hello struct {
 	Protocol int               `json:"protocol"`
+	Release  release.Number    `json:"release,omitempty"`
 	Version  string            `json:"version"`
 	Labels   map[string]string `json:"labels,omitempty"`
 	Local    bool              `json:"local,omitempty"`
 	// JoinedWith is the id of the token that the host has already exchanged.
 	JoinedWith string `json:"joinedWith,omitempty"`
-	// Parts says that the host takes OpPart.
+	// Parts says that the host takes OpPart, as it must.
 	Parts bool `json:"parts,omitempty"`
 	// FormerDigest is that of the secret that the host had under another certificate.
 	FormerDigest string `json:"formerDigest,omitempty"`
 	Membership
+}
+
+// check refuses a host that the node cannot serve. version is the host's, and own the node's.
+func (h Hello) check(version, own string) error {
+	if protocol := h.protocol(); protocol != Protocol {
+		behind := map[bool]string{true: "host", false: "cluster"}[protocol < Protocol]
+		return Refuse("the host's sluice %s has fleet protocol %d, and the cluster's %s has %d; upgrade the %s", version, protocol, own, Protocol, behind)
+	}
+	if err := checkRelease(h.Release, h.Parts); err != nil {
+		return Refuse("the cluster (sluice %s) cannot serve the host (sluice %s): %v", own, version, err)
+	}
+	return nil
 }
 
 // Membership is what a host remembers for a cluster that may lose it.
@@ -165,8 +175,17 @@ type Membership struct {
 type Greeting struct {
 	Welcome
 	Membership
-	// Parts says that the node takes OpPart.
+	Release release.Number `json:"release,omitempty"`
+	// Parts says that the node takes OpPart, as it must.
 	Parts bool `json:"parts,omitempty"`
+}
+
+// Check refuses a node that the host cannot work with.
+func (g Greeting) Check() error {
+	if err := checkRelease(g.Release, g.Parts); err != nil {
+		return Refuse("this host cannot work with the node: %v", err)
+	}
+	return nil
 }
 
 // Welcome is what a host was granted.

@@ -5,7 +5,6 @@ package fleet
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -54,10 +53,6 @@ func TestAHostKeepsATopologyThatTheClusterDoesNotHave(t *testing.T) {
 	r := Report{LastGood: map[string]LastGood{"lost": {Origin: Origin{Version: 1}}, "gone": {Origin: Origin{Version: 2}, Stopped: true}}}
 	if o := orders(&r); len(o.Topologies) != 2 || !o.Topologies[1].Keep || len(o.Warnings) != 1 || len(r.Skips) > 0 {
 		t.Errorf("orders %+v, skipping %q", o, r.Skips)
-	}
-	r = Report{HostSummary: HostSummary{Topologies: []HostTopology{{Name: "lost", Version: 1}}}}
-	if o := orders(&r); o.Assigned != r.Assigned || !slices.Equal(r.Skips, []string{"other"}) {
-		t.Errorf("an earlier release gets %+v, skipping %q", o, r.Skips)
 	}
 }
 

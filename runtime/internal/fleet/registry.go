@@ -106,9 +106,7 @@ func (r *Registry) createToken(ctx context.Context, q JoinTokenRequest, author s
 		t.Expires = t.Created.Add(period.JoinTokens.Of(ttl))
 	}
 	stored := &storedToken{JoinToken: t, Digest: Digest([]byte(token.Secret))}
-	if r.allRecordRemovals(ctx) {
-		stored.RemovalsSince = t.Created
-	}
+	stored.RemovalsSince = t.Created
 	changes = append(changes, r.tokens.replace(r.tokens.get(image, t.ID), stored))
 	t.State, t.Token = tokenValid, token.Text()
 	return t, r.alter(ctx, changes...)

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
 
 const (
@@ -18,8 +17,8 @@ const (
 // removals let a token tell a host that was removed from one that a restore has lost.
 type removals struct {
 	Removed []string `json:"removed,omitempty"`
-	// Removed is complete for the hosts that have joined from RemovalsSince on. It is zero while a
-	// node of an earlier release may remove hosts without a trace.
+	// Removed is complete for the hosts that have joined from RemovalsSince on. Zero is unknown:
+	// see upgradeTokens.
 	RemovalsSince time.Time `json:"removalsSince,omitzero"`
 }
 
@@ -79,25 +78,4 @@ func (r *Registry) remove(ctx context.Context, hosts []string) error {
 		}
 	}
 	return edit.commit(ctx)
-}
-
-// allRecordRemovals asks the nodes. One of an earlier release does not know the question.
-func (r *Registry) allRecordRemovals(ctx context.Context) bool {
-	replies := askNodes[bool](ctx, r.node.Peers, observeTimeout, "removals", nil)
-	return !slices.ContainsFunc(replies, func(reply peerhttp.Reply[bool]) bool { return !reply.Value })
-}
-
-// beginRemovals sets RemovalsSince of the tokens that lack it, once all nodes are upgraded.
-func (r *Registry) beginRemovals(ctx context.Context, now time.Time) error {
-	var changes []controller.ObjectChange
-	for _, token := range r.tokens.all(r.image()) {
-		if t := *token.value; t.RemovalsSince.IsZero() && t.state() == tokenValid {
-			t.RemovalsSince = now
-			changes = append(changes, r.tokens.replace(token, &t))
-		}
-	}
-	if len(changes) == 0 || !r.allRecordRemovals(ctx) {
-		return nil
-	}
-	return r.alter(ctx, changes...)
 }

@@ -19,7 +19,7 @@ type Report struct {
 	Agents   []Agent   `json:"agents,omitempty"`
 	Time     time.Time `json:"time"`
 	Assigned string    `json:"assigned"` // of the last Orders
-	// LastGood is by topology. It is nil from a host of an earlier release.
+	// LastGood is by topology.
 	LastGood map[string]LastGood `json:"lastGood"`
 }
 
@@ -123,7 +123,6 @@ func decodeReport(text []byte, host string) (r Report, err error) {
 			}
 		}
 	}
-	r.AddComponents(r.Agents) // a host of an earlier release reports no stats
 	r.cleanStats()
 	return r, nil
 }

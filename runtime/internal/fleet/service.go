@@ -151,7 +151,7 @@ func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		seen := s.gateway.sessions.observe()
 		seen.Refused = s.gateway.refusals.list(seen.Now)
 		answer = seen
-	case "removals":
+	case recordsRemovals:
 		answer = true
 	case "instances":
 		answer = s.localInstances(query.Get("topology"), query.Get("agent"))

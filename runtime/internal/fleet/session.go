@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/sluicehq/sluice/internal/release"
 	"github.com/sluicehq/sluice/runtime/internal/fleet/mux"
 )
 
@@ -20,7 +21,7 @@ type session struct {
 	claim atomic.Pointer[string]
 	// member is set by a successful hello.
 	member  atomic.Pointer[member]
-	mux     atomic.Pointer[mux.Mux] // nil unless the host takes parts
+	mux     atomic.Pointer[mux.Mux] // nil until the hello has succeeded
 	greeted atomic.Bool
 	reports *rate.Limiter
 	pong    chan struct{}
@@ -43,6 +44,7 @@ type member struct {
 	*storedHost
 	generation string // the id of the one that has welcomed it
 	version    string
+	release    release.Number
 	warnings   []string
 }
 
@@ -150,7 +152,8 @@ func (t *sessions) observe() (o nodeObservation) {
 		if report == nil {
 			continue
 		}
-		h := FleetHost{Name: s.name, State: Disconnected, Address: s.address, Version: s.member.Load().version, LastSeen: heard, HostSummary: report.HostSummary}
+		m := s.member.Load()
+		h := FleetHost{Name: s.name, State: Disconnected, Address: s.address, Version: m.version, Release: m.release, LastSeen: heard, HostSummary: report.HostSummary}
 		if !closed {
 			h.State = Connected
 			sums.add(report.Agents)

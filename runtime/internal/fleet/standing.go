@@ -50,7 +50,7 @@ func awaitsFailover(l linkmeta.Link, toSource lineage.Relation) bool {
 	return true
 }
 
-// Generation is as much of a lineage as a host remembers. It is zero from an earlier release.
+// Generation is as much of a lineage as a host remembers. It is zero before its first welcome.
 type Generation struct {
 	Cluster string `json:"cluster"` // the id of the first generation
 	lineage.Generation

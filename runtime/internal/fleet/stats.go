@@ -29,17 +29,15 @@ const (
 // HostCauses lists them. They are values of a metric's label, so a node accepts no others.
 var HostCauses = []string{CauseStoreNotWritable, CauseDeadLetterQueueFull, CauseRestarted, CauseReloadRejected, CauseAuditLog, CauseEventsRejected}
 
-// AddComponents takes the stats that components have. Calling it again changes nothing.
+// AddComponents takes the stats that components have.
 func (s *HostSummary) AddComponents(agents []Agent) {
-	var unread int64
 	for _, a := range agents {
 		for _, c := range a.Components {
-			unread += c.UnreadBytes
+			s.UnreadBytes += c.UnreadBytes
 			s.Fill = max(s.Fill, c.Fill)
 			s.OldestSeconds = max(s.OldestSeconds, c.OldestSeconds)
 		}
 	}
-	s.UnreadBytes = max(s.UnreadBytes, unread)
 }
 
 // maxCount keeps the sum over MaxHosts from overflowing.

@@ -38,8 +38,7 @@ func TestStatsCountWaitingEventsOfAllHostsAndGaugesOfConnectedOnes(t *testing.T)
 func TestTheStatsOfAReportAreBounded(t *testing.T) {
 	for text, want := range map[string]HostStats{
 		`{"unreadBytes":-5,"fill":7,"diskUsed":-1,"causes":["mine","restarted","restarted"]}`: {Fill: 1, Causes: []string{CauseRestarted}},
-		// A host of an earlier release has them only in its components.
-		`{"agents":[{"components":[{"category":"channel","fill":0.9,"oldestSeconds":30}]}]}`: {Fill: 0.9, OldestSeconds: 30},
+		`{"fill":0.9,"oldestSeconds":30}`: {Fill: 0.9, OldestSeconds: 30},
 	} {
 		if r, err := decodeReport([]byte(text), "h"); err != nil || r.UnreadBytes != 0 || !reflect.DeepEqual(r.HostStats, want) {
 			t.Errorf("%s: got %+v, %v; want %+v", text, r.HostStats, err, want)

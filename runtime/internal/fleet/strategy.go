@@ -97,7 +97,7 @@ func WithChange(ctx context.Context, c *Change) context.Context {
 	return context.WithValue(ctx, changeKey{}, c)
 }
 
-// Prepare comes before a definition is stored. Older nodes would not understand its edge agents.
+// Prepare comes before a definition is stored. It starts the fleet's services if that has edge agents.
 func Prepare(ctx context.Context, control controller.Ref, t *topologies.Topology, stored string) error {
 	if len(t.Selectors()) == 0 {
 		if c, ok := ctx.Value(changeKey{}).(*Change); ok && c.Staged {

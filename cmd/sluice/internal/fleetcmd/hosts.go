@@ -184,6 +184,9 @@ func newDescribe() *cobra.Command {
 			{"last seen", cli.Ago(h.LastSeen)}, {"address", cli.OrDash(h.Address)}, {"node", cli.OrDash(h.Node)}, {"version", cli.OrDash(h.Version)},
 			{"topologies", revisions(h)}, {"events/s", fmt.Sprintf("%s in, %s out", hostRate(h, h.InRate), hostRate(h, h.OutRate))},
 		}
+		if h.Release != 0 {
+			rows = append(rows, []string{"release", fmt.Sprint(h.Release)})
+		}
 		if !h.LastSeen.IsZero() {
 			rows = slices.Concat(rows, statRows(&h), ledger(h.Ledger, h.Topics))
 		}

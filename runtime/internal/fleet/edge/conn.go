@@ -109,15 +109,6 @@ func (c *conn) abort() {
 	c.close()
 }
 
-// agree applies the node's handshake response, and reports whether it accepts compressed parts.
-func (c *conn) agree(g fleet.Greeting, compress bool) bool {
-	c.welcome = g.Welcome
-	if g.Parts {
-		c.mux.Split(compress)
-	}
-	return g.Parts
-}
-
 func (c *conn) publish(payload []byte) {
 	if c.nats.Publish(c.subject, payload) != nil {
 		c.socket.abort() // NATS then closes the connection

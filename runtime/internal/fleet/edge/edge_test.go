@@ -22,6 +22,7 @@ import (
 	"github.com/sluicehq/sluice/actors/broker/brokertest"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/producer"
+	"github.com/sluicehq/sluice/internal/release"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
@@ -54,7 +55,7 @@ func serve(t *testing.T) func(name string, hello fleet.Hello) (*conn, error) {
 }
 
 // startNode starts a node with the topic t.
-func startNode(t *testing.T) (address, joinToken string) {
+func startNode(t *testing.T) (_ *fleet.Service, address, joinToken string) {
 	b, log := brokertest.Start(t), slog.New(slog.DiscardHandler)
 	_, err := b.Controller().CreateTopics(t.Context(), []controller.NewTopic{{Name: "t", Partitions: 1, Factor: 1}}, false)
 	must(t, errors.Join(err, b.Progress.AwaitTopics(t.Context(), "t")))
@@ -72,12 +73,12 @@ func startNode(t *testing.T) (address, joinToken string) {
 	must(t, err)
 	created, err := s.CreateToken(t.Context(), fleet.JoinTokenRequest{}, "")
 	must(t, err)
-	return address, created.Token
+	return s, address, created.Token
 }
 
 // serveBehind is serve for hosts that dial what link makes of the node's address.
 func serveBehind(t *testing.T, link func(address string) string) func(name string, hello fleet.Hello) (*conn, error) {
-	address, joinToken := startNode(t)
+	_, address, joinToken := startNode(t)
 	address = link(address)
 	token, err := fleet.ParseToken(joinToken)
 	must(t, err)
@@ -91,7 +92,7 @@ func serveBehind(t *testing.T, link func(address string) string) func(name strin
 	}
 }
 
-var current = fleet.Hello{Protocol: fleet.Protocol, Version: "1"}
+var current = fleet.Hello{Protocol: fleet.Protocol, Release: release.Current, Version: "1", Parts: true}
 
 func TestAHostCannotActAsAnother(t *testing.T) {
 	join := serve(t)
@@ -130,7 +131,7 @@ func TestAHostCannotActAsAnother(t *testing.T) {
 func TestANodeAnswersOddHostsClearly(t *testing.T) {
 	join := serve(t)
 	for want, hello := range map[string]fleet.Hello{
-		"upgrade the host": {}, "upgrade the cluster": {Protocol: fleet.Protocol + 1}, "want KEY=VALUE": {Protocol: fleet.Protocol, Labels: map[string]string{"a": "../b"}},
+		"upgrade the host": {}, "upgrade the cluster": {Protocol: fleet.Protocol + 1}, "want KEY=VALUE": {Protocol: fleet.Protocol, Parts: true, Labels: map[string]string{"a": "../b"}},
 	} {
 		_, err := join("h", hello)
 		says(t, err, want)
@@ -148,6 +149,31 @@ func TestANodeAnswersOddHostsClearly(t *testing.T) {
 		err = report(fleet.Report{})
 	}
 	says(t, err, "too many reports")
+}
+
+func TestHostsAndNodesAreAtMostOneReleaseApart(t *testing.T) {
+	join := serve(t)
+	for name, c := range map[string]struct {
+		release release.Number
+		parts   bool
+		want    string
+	}{
+		"previous":       {0, true, "<nil>"},
+		"current":        {release.Current, true, "<nil>"},
+		"next":           {release.Current + 1, true, "<nil>"},
+		"two-ahead":      {release.Current + 2, true, "upgrade this one first"},
+		"two-behind":     {release.Previous - 1, true, "upgrade it"},
+		"before-numbers": {0, false, "upgrade it"},
+	} {
+		_, err := join(name, fleet.Hello{Protocol: fleet.Protocol, Release: c.release, Parts: c.parts})
+		for _, err := range []error{err, fleet.Greeting{Release: c.release, Parts: c.parts}.Check()} {
+			if says(t, err, c.want); err != nil && !fleet.IsRefusal(err) {
+				t.Errorf("%s: %v is no refusal", name, err)
+			}
+		}
+	}
+	_, err := join("renamed-and-previous", fleet.Hello{Protocol: 101, Parts: true})
+	must(t, err)
 }
 
 func TestATopologyNamesOnlyAllowedPaths(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/release"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/text/servertext"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
@@ -58,6 +59,7 @@ type Host interface {
 type Link struct {
 	config    Config
 	version   string
+	release   release.Number
 	log       *slog.Logger
 	changed   chan struct{}
 	joined    chan error
@@ -77,7 +79,7 @@ type Link struct {
 // NewLink returns a link that is down.
 func NewLink(c Config, version string, log *slog.Logger) *Link {
 	return &Link{
-		config: c, version: version, log: log, dialer: newDialer(c.Proxy),
+		config: c, version: version, release: release.Current, log: log, dialer: newDialer(c.Proxy),
 		changed: make(chan struct{}, 1), joined: make(chan error, 1), flushes: make(chan chan struct{}), attempted: make(chan struct{}),
 	}
 }
@@ -248,24 +250,24 @@ func (l *Link) connect(ctx context.Context, address, pin string, token fleet.Tok
 	case err != nil:
 		return nil, err
 	}
-	hello := fleet.Hello{Protocol: fleet.Protocol, Version: l.version, Labels: l.config.Labels, Local: l.config.Local, JoinedWith: id.Token}
-	hello.Membership = id.Membership
-	hello.Parts = true
-	if l.renamed() {
-		hello.Protocol = fleet.ProtocolRenamed
+	hello := fleet.Hello{
+		Protocol: fleet.Protocol, Release: l.release, Version: l.version, Parts: true,
+		Labels: l.config.Labels, Local: l.config.Local, JoinedWith: id.Token, Membership: id.Membership,
 	}
 	if id.Pin != "" && id.Pin != pin {
 		hello.FormerDigest = fleet.Digest([]byte(id.secret(id.Pin)))
 	}
 	var greeting fleet.Greeting
 	err = c.call(ctx, fleet.OpHello, hello, nil, &greeting)
+	if err == nil {
+		err = greeting.Check()
+	}
 	if err = cmp.Or(l.remember(id.after(l.config.Name, pin, greeting, err)), err); err != nil {
 		c.close()
 		return nil, err
 	}
-	if !c.agree(greeting, l.config.Compress) && l.config.Compress {
-		l.log.Warn("--uplink-compress has no effect until the node is upgraded", "address", address)
-	}
+	c.welcome = greeting.Welcome
+	c.mux.Split(l.config.Compress)
 	return c, nil
 }
 
@@ -279,10 +281,7 @@ func (id identity) after(name, pin string, g fleet.Greeting, err error) identity
 	if err != nil {
 		return id
 	}
-	id.Name, id.Pin, id.Token, id.Removed = name, pin, g.Token, false
-	if g.Generation.ID != "" { // a node of an earlier release tells none
-		id.Membership = g.Membership
-	}
+	id.Name, id.Pin, id.Token, id.Membership = name, pin, g.Token, g.Membership
 	return id
 }
 

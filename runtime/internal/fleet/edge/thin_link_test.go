@@ -20,9 +20,7 @@ func TestAReportOvertakesABatchWhichCanStillBeCancelled(t *testing.T) {
 		link = stalltest.NewProxy(t, address, 32<<10)
 		return link.Addr
 	})
-	hello := current
-	hello.Parts = true
-	c, err := join("h", hello)
+	c, err := join("h", current)
 	must(t, err)
 	c.mux.Split(false)
 

@@ -40,7 +40,7 @@ type Options struct {
 }
 
 // Mux is one end of a connection. It is safe for concurrent use. Until Split it sends
-// messages whole, as peers of earlier releases expect.
+// messages whole, since the peer takes parts only after the handshake.
 type Mux struct {
 	o Options
 

@@ -114,5 +114,6 @@ func (h *host) Report() fleet.Report {
 			c.In, c.Out, c.Size = events, a.Ledger.Delivered, min(a.Ledger.Held, c.Capacity)
 		}
 	}
+	r.AddComponents(r.Agents)
 	return r
 }
