@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/cluster/inventory"
+	"github.com/sluicehq/sluice/internal/release"
 )
 
 // State is that of a link or of one of its topics.
@@ -46,7 +47,7 @@ type MirrorPolicy struct {
 	Rehearsal bool `json:"rehearsal,omitempty"`
 	// Cuts are by partition, ascending. They describe this cluster's logs, in every State.
 	Cuts map[int32][]Cut `json:"cuts,omitempty"`
-	// Promotion is nil for a standby, and for a topic that an earlier release has promoted.
+	// Promotion is nil for a standby, and if the time of the promotion is unknown.
 	Promotion *Promotion `json:"promotion,omitempty"`
 	// Inherited, on a standby's topic, is its promotion into a primary.
 	Inherited *InheritedPromotion `json:"inherited,omitempty"`
@@ -146,6 +147,8 @@ type LinkStatus struct {
 	Problems   []string        `json:"problems,omitempty"`
 	Notes      []string        `json:"notes,omitempty"`
 	Partitions []LinkPartition `json:"partitions,omitempty"`
+	// SourceRelease is set once the link has reached a source that is a sluice.
+	SourceRelease release.Number `json:"sourceRelease,omitempty"`
 	// These are set while topics are copied back to the source.
 	CopyBackLag    *int64    `json:"copyBackLag,omitempty"`
 	CopyBackSynced time.Time `json:"copyBackSynced,omitzero"`

@@ -30,14 +30,9 @@ type ImportedID struct {
 	txnimport.Import
 }
 
-// LeftOut counts the ids that were not imported.
-type LeftOut struct {
-	NoRoom  int // see txnimport.StoreIfRoom
-	OldNode int // their coordinator runs an earlier release
-}
-
 // ImportIDs gives ids to the coordinators, in order. It needs a node's own client, and can be repeated.
-func ImportIDs(ctx context.Context, client *kgo.Client, ids []ImportedID) (LeftOut, error) {
+// leftOut counts the ids with txnimport.StoreIfRoom for which there was none.
+func ImportIDs(ctx context.Context, client *kgo.Client, ids []ImportedID) (leftOut int, err error) {
 	i := importer{client: client}
 	for batch := range batchesOf(ids, func(id ImportedID) string { return id.ID }) {
 		if err := i.importBatch(ctx, batch); err != nil {
@@ -61,7 +56,7 @@ func Register(ctx context.Context, client *kgo.Client, ids []string) error {
 
 type importer struct {
 	client  *kgo.Client
-	leftOut LeftOut
+	leftOut int
 	pending map[string]txnimport.Import // of the current batch
 }
 
@@ -112,14 +107,11 @@ func (i *importer) send(ctx context.Context, coordinator *kgo.Broker, ids []stri
 	if err != nil {
 		return err
 	}
-	_, understood := txnimport.Find(&answer.UnknownTags)
 	for _, s := range answer.TransactionStates {
 		full := s.ErrorCode == kerr.ThrottlingQuotaExceeded.Code
 		switch {
-		case !understood && (s.ErrorCode == 0 || s.ErrorCode == kerr.TransactionalIDNotFound.Code):
-			i.leftOut.OldNode++
 		case full && i.pending[s.TransactionalID].Action == txnimport.StoreIfRoom:
-			i.leftOut.NoRoom++
+			i.leftOut++
 		case full:
 			return ErrNoMemory
 		case s.ErrorCode != 0:

@@ -62,6 +62,7 @@ func (s *Service) Status(ctx context.Context, name string) (status linkapi.LinkS
 	}
 	reports, _ := s.node.AskLeaders(ctx, session.PeerRequest{Link: name})
 	status = linkapi.LinkStatus{Name: name, LinkSettings: l.LinkSettings, State: l.State, Synced: last.Synced, Mirrors: len(view.Of(name))}
+	status.SourceRelease = last.Release
 	status.Point = mirror.Later(last.Point, linkmeta.FindSource(view.Image, name).Point).UTC()
 	told := map[finding.Problem]bool{}
 	for _, p := range found.Problems {

@@ -65,28 +65,38 @@ func newStatus() *cobra.Command {
 }
 
 func writeLinks(w io.Writer, links ...linkapi.LinkStatus) error {
-	var rows [][]string
-	var backLags []*int64
-	for _, l := range links {
-		backLags = append(backLags, l.CopyBackLag)
-		rows = append(rows, []string{l.Name, cmp.Or(l.From, "files"), string(l.State), strconv.Itoa(l.Mirrors), number(l.Lag), strconv.Itoa(len(l.Problems))})
+	t := table{head: "LINK FROM STATE TOPICS LAG PROBLEMS"}
+	var backLags, releases []*int64
+	for i, l := range links {
+		t.rows = append(t.rows, []string{l.Name, cmp.Or(l.From, "files"), string(l.State), strconv.Itoa(l.Mirrors), number(l.Lag), strconv.Itoa(len(l.Problems))})
+		backLags, releases = append(backLags, l.CopyBackLag), append(releases, nil)
+		if l.SourceRelease != 0 {
+			releases[i] = new(int64(l.SourceRelease))
+		}
 	}
-	return writeTable(w, "LINK FROM STATE TOPICS LAG PROBLEMS", rows, backLags)
+	t.addOptional("COPY-BACK-LAG", backLags)
+	t.addOptional("SOURCE-RELEASE", releases)
+	return cli.Table(w, t.head, t.rows)
 }
 
-// writeTable adds a last column if any row is copied back.
-func writeTable(w io.Writer, head string, rows [][]string, backLags []*int64) error {
-	if cmp.Or(backLags...) == nil {
-		return cli.Table(w, head, rows)
+type table struct {
+	head string
+	rows [][]string
+}
+
+// addOptional adds a column with a value for each row, unless all are nil.
+func (t *table) addOptional(title string, values []*int64) {
+	if cmp.Or(values...) == nil {
+		return
 	}
-	for i, lag := range backLags {
+	t.head += " " + title
+	for i, value := range values {
 		text := "-"
-		if lag != nil {
-			text = number(*lag)
+		if value != nil {
+			text = number(*value)
 		}
-		rows[i] = append(rows[i], text)
+		t.rows[i] = append(t.rows[i], text)
 	}
-	return cli.Table(w, head+" COPY-BACK-LAG", rows)
 }
 
 func writeResult(cmd *cobra.Command, form string, r linkapi.LinkResult) (err error) {
@@ -160,7 +170,9 @@ func writePartitions(w io.Writer, partitions []linkapi.LinkPartition, checksums 
 		}
 		rows = append(rows, []string{p.Topic, number(int64(p.Partition)), state, number(p.Start), number(p.End), number(p.SourceEnd), number(p.Lag), last})
 	}
-	return writeTable(w, head, rows, backLags)
+	t := table{head, rows}
+	t.addOptional("COPY-BACK-LAG", backLags)
+	return cli.Table(w, t.head, t.rows)
 }
 
 func number(n int64) string {

@@ -28,6 +28,7 @@ import (
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/internal/kafka/kafkatag"
 	"github.com/sluicehq/sluice/internal/kafka/nullable"
+	"github.com/sluicehq/sluice/internal/release"
 	"github.com/sluicehq/sluice/internal/security/kdcwait"
 	"github.com/sluicehq/sluice/runtime/internal/consistent"
 	"github.com/sluicehq/sluice/runtime/internal/coordinated"
@@ -166,14 +167,17 @@ func (c *Cluster) Topics(ctx context.Context) (all map[string]Topic, clusterID s
 	return all, clusterID, nil
 }
 
-// Export returns the zero Export for a cluster that is not a sluice with links.
+// Export returns the zero Export for a cluster that is not a sluice with links. It fails if the
+// releases of the two clusters are too far apart.
 func (c *Cluster) Export(ctx context.Context, q linkmeta.ExportRequest) (linkmeta.Export, error) {
 	e, _, err := ExportOf(ctx, c, q)
-	return e, err
+	return e, cmp.Or(err, e.Check())
 }
 
-// ExportOf also returns the id that the cluster tells clients.
+// ExportOf also returns the id that the cluster tells clients. It takes any release, since a
+// failover must not fence a primary that is alive.
 func ExportOf(ctx context.Context, c kmsg.Requestor, q linkmeta.ExportRequest) (e linkmeta.Export, id string, err error) {
+	q.Release = release.Current
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.UnknownTags.Set(linkmeta.ExportTag, linkmeta.JSON(q))
 	resp, err := req.RequestWith(ctx, c)

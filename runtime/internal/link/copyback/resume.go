@@ -216,7 +216,7 @@ func (p *partitionCopy) plausible(ctx context.Context, at point) (bool, error) {
 }
 
 // matchRecords advances over the records that are equal in both logs. They were written without
-// this checkpoint: by an earlier release, or before a restore.
+// this checkpoint, such as before a restore.
 func (p *partitionCopy) matchRecords(ctx context.Context, sourceEnd int64) error {
 	at := p.position()
 	local, source := p.scanLocal(at.Local, p.end), p.scanSource(at.Source, sourceEnd, Uncommitted)

@@ -273,8 +273,6 @@ func copyShareStates(ctx context.Context, p *promotion) error {
 		case coordinated.HasMembers(err):
 			p.Note("group %s has members here, so its offsets are not copied", name)
 			p.reportGroup(&cluster.Group{Name: name, Refused: true})
-		case errors.Is(err, errOnlyStartOffsets):
-			p.Note("share group %s may get acknowledged records again: %s", name, err)
 		case err != nil:
 			return fmt.Errorf("copy the state of share group %s: %w", name, err)
 		}
@@ -282,21 +280,13 @@ func copyShareStates(ctx context.Context, p *promotion) error {
 	return nil
 }
 
-var errOnlyStartOffsets = errors.New("its coordinator here is not upgraded, and takes only start offsets")
-
 func writeShareStates(ctx context.Context, local *cluster.Cluster, name string, states shares.States) error {
 	here, err := shares.Describe(ctx, local, name, keyOf(states))
 	if err != nil {
 		return err
 	}
-	pending := states.Pending(here)
-	if err := cmp.Or(cluster.Concurrently(pending, func(id partition.ID) error { return shares.Write(ctx, local, name, id, states[id]) })...); err != nil {
-		return err
-	}
-	if slices.ContainsFunc(pending, func(id partition.ID) bool { return !here[id].Whole && states[id].Complete() > 0 }) {
-		return errOnlyStartOffsets
-	}
-	return nil
+	write := func(id partition.ID) error { return shares.Write(ctx, local, name, id, states[id]) }
+	return cmp.Or(cluster.Concurrently(states.Pending(here), write)...)
 }
 
 // dispensable reports whether g has moved in, and reads none of the topics of ends.

@@ -56,9 +56,9 @@ func parentLineage(source linkmeta.Source, l linkmeta.Link, mirrors []mirror.Top
 	switch {
 	case source.Older.Current().Began.After(source.Lineage.Current().Began):
 		return source.Older
-	case len(source.Lineage) > 0:
+	case !source.LacksInventory():
 		return source.Lineage
-	case len(mirrors) > 0: // of a release without generations
+	case len(mirrors) > 0:
 		return lineage.Founded(mirrors[0].Origin)
 	}
 	return lineage.Founded(l.Cluster)
@@ -193,9 +193,9 @@ func putKept(ctx context.Context, s *session.Session, items []inventory.Item) er
 }
 
 func reportDeployed(s *session.Session, d *controller.Deployment) {
-	withoutHosts := len(linkmeta.FindSource(s.View().Image, s.Link.Name).Lineage) == 0
+	withoutHosts := linkmeta.FindSource(s.View().Image, s.Link.Name).LacksInventory()
 	if s.HasEdgeAgents(d.Text) && withoutHosts {
-		s.Fail("", fmt.Errorf("topology %s is deployed, but the source's release does not tell its edge hosts, so they must join this cluster; see sluice fleet token create", d.Name))
+		s.Fail("", fmt.Errorf("topology %s is deployed, but the link has not copied the source's edge hosts, so they must join this cluster; see sluice fleet token create", d.Name))
 		return
 	}
 	s.Note("topology %s is deployed; sluice health shows when it runs", d.Name)

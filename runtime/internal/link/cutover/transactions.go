@@ -102,11 +102,8 @@ func copyTransactions(ctx context.Context, p *promotion) error {
 		return err
 	}
 	leftOut, err := coordinated.ImportIDs(ctx, p.Local.Client, imports)
-	if leftOut.NoRoom > 0 {
-		p.Note("older transactional ids (%d) do not fit the memory budget; start each Flink job from its last savepoint", leftOut.NoRoom)
-	}
-	if leftOut.OldNode > 0 {
-		p.Note("transactional ids (%d) do not move, since their coordinator here is not upgraded: %s; upgrade it, and promote again", leftOut.OldNode, withoutOutcome)
+	if leftOut > 0 {
+		p.Note("older transactional ids (%d) do not fit the memory budget; start each Flink job from its last savepoint", leftOut)
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package linkmeta
 
 import (
 	"encoding/json"
+	"fmt"
 	"maps"
 	"path"
 	"strings"
@@ -10,6 +11,8 @@ import (
 	"github.com/sluicehq/sluice/internal/cluster/inventory"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
+	"github.com/sluicehq/sluice/internal/release"
+	"github.com/sluicehq/sluice/internal/text/servertext"
 	"github.com/sluicehq/sluice/internal/topic/scaling"
 )
 
@@ -17,8 +20,9 @@ import (
 // JSON. Kafka ignores it, and a link needs only one address and one login.
 const ExportTag = 0x534c
 
-// ExportRequest asks for an Export. Releases before the inventory know only Secrets and Known.
+// ExportRequest asks for an Export. The two are the hello of a link between sluice clusters.
 type ExportRequest struct {
+	Release release.Number `json:"release,omitempty"`
 	// Brief asks only for the cluster's id, lineage, fence and progress.
 	Brief   bool `json:"brief,omitempty"`
 	Secrets bool `json:"secrets,omitempty"`
@@ -40,9 +44,13 @@ type Standby struct {
 // Export is what Kafka's protocol cannot say about a sluice cluster.
 type Export struct {
 	Cluster string `json:"cluster"`
+	// Release is that of the node that has answered.
+	Release release.Number `json:"release,omitempty"`
+	// Refused says why that node does not serve the link's release. The Export is then brief, which
+	// still shows a failover that the primary is alive.
+	Refused string `json:"refused,omitempty"`
 	// Brokers are the addresses in the response that has carried the Export.
-	Brokers []string `json:"-"`
-	// Lineage is empty from a release before the inventory, like the four fields after it.
+	Brokers []string        `json:"-"`
 	Lineage lineage.Lineage `json:"lineage,omitempty"`
 	Fence   lineage.Fence   `json:"fence,omitzero"`
 	// Progress is zero if the node could not confirm that its metadata is current.
@@ -61,6 +69,20 @@ type Export struct {
 	Secrets *Secrets `json:"secrets,omitempty"`
 	Sum     string   `json:"sum,omitempty"`
 	Denied  string   `json:"denied,omitempty"`
+}
+
+// Check returns an error if the source is a sluice, and it or this cluster refuses the other's release.
+func (e Export) Check() error {
+	if e.Cluster == "" {
+		return nil
+	}
+	if err := e.checkRelease(); err != nil {
+		return fmt.Errorf("this cluster cannot follow cluster %.40q: %w", e.Cluster, err)
+	}
+	if e.Refused != "" {
+		return fmt.Errorf("cluster %.40q refuses this cluster, and says: %s", e.Cluster, servertext.OneLine(e.Refused))
+	}
+	return nil
 }
 
 // Secrets are for standbys only.
@@ -125,20 +147,23 @@ type Caller struct {
 
 // Answer returns what the caller may know, without Progress and History.
 func (q ExportRequest) Answer(image *controller.Image, c Caller) Export {
-	e := Export{Cluster: image.ClusterID, Lineage: image.Lineage(), Fence: image.Fence(), Mirrors: map[string]Mirror{}}
+	e := Export{Cluster: image.ClusterID, Release: release.Current, Lineage: image.Lineage(), Fence: image.Fence(), Mirrors: map[string]Mirror{}}
 	for _, b := range image.Brokers {
 		e.Incarnation += b.Incarnation
 	}
-	if q.Brief {
+	if err := q.Release.Check(); err != nil {
+		e.Refused = err.Error()
+	}
+	if q.Brief || e.Refused != "" {
 		return e
 	}
 	for _, t := range image.Topics() {
 		if m, ok := FindMirror(image, t.ID); ok && c.MayDescribe(t.Name) {
 			m.Configs = nil
 			m.Cuts = nil
-			if m.State == linkapi.Frozen && !m.RolledBack { // earlier releases marked only the link
+			if m.State == linkapi.Frozen && !m.RolledBack {
 				l, _ := FindLink(image, m.Link)
-				m.RolledBack = l.State == linkapi.RolledBack
+				m.RolledBack = m.WentBack(l)
 			}
 			e.Mirrors[t.Name] = m
 		}

@@ -43,7 +43,7 @@ func LocalItems(image *controller.Image) Items {
 }
 
 // inventoryItems returns a standby's part of the inventory. It leaves to AccessItems and SecretItems
-// the kinds whose form is shared with Kafka, its files and earlier releases.
+// the kinds whose form is shared with Kafka and its files.
 func inventoryItems(image *controller.Image) Items {
 	items := Items{}
 	for _, item := range image.Items() {

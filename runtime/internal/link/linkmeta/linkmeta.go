@@ -110,7 +110,7 @@ type Item struct {
 	Sum string `json:"sum"`
 	// Value is set for a topology, which is deployed only at the promotion.
 	Value json.RawMessage `json:"value,omitempty"`
-	// Kept is the value of any other Deferred item. Earlier releases would deploy a Value.
+	// Kept is the value of any other Deferred item.
 	Kept json.RawMessage `json:"kept,omitempty"`
 	// Pending is set from before a new item is written here until that has succeeded.
 	Pending bool `json:"pending,omitempty"`

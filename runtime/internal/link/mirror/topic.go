@@ -271,11 +271,6 @@ func CanRollBack(l linkmeta.Link) bool {
 	return !l.Standby && !l.Reversed && l.State != linkapi.Reversing
 }
 
-// WentBack reports whether the topic's rollback has finished. Earlier releases marked only the link.
-func (m Topic) WentBack(l linkmeta.Link) bool {
-	return m.State == linkapi.Frozen && (m.RolledBack || l.State == linkapi.RolledBack)
-}
-
 // Unfinished returns the frozen topics that may have records which the source lacks.
 func Unfinished(l linkmeta.Link, mirrors []Topic) []Topic {
 	return slices.DeleteFunc(InState(mirrors, linkapi.Frozen), func(m Topic) bool { return m.WentBack(l) })

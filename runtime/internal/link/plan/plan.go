@@ -124,7 +124,7 @@ func estimate(ctx context.Context, s *session.Session, source cluster.Side, mirr
 	nodes := int64(0)
 	for _, reply := range peerhttp.AskAll[session.PeerReport](ctx, s.Peers, session.ReportTimeout, session.PeerRequest{Disk: true}.Encode()) {
 		if p.FreeBytes += reply.Value.FreeBytes; reply.Err != nil {
-			s.Fail("", fmt.Errorf("node %s is down, or must be upgraded before links are used", reply.Node.Name))
+			s.Fail("", fmt.Errorf("node %s does not answer; see sluice cluster health", reply.Node.Name))
 		} else if reply.Value.FreeBytes > 0 {
 			nodes++
 		}

@@ -91,8 +91,7 @@ func (p Progress) Repeats(end int64) int64 {
 	return max(end-p.Start-max(p.Lag, 0), 0)
 }
 
-// Write replaces the state of a group without members. The client must be a node's own. A node of an
-// earlier release takes only the start offset.
+// Write replaces the state of a group without members. The client must be a node's own.
 func Write(ctx context.Context, client kmsg.Requestor, name string, id partition.ID, state sharestate.State) error {
 	p := kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: id.Index, StartOffset: state.Start}
 	state.AddTo(&p.UnknownTags)

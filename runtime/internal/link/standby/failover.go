@@ -118,8 +118,8 @@ func addEarlierTrouble(p *syncer.Pass, r *linkapi.LinkResult, wanted func(topic 
 	switch source := p.FollowedSource(); {
 	case source.Older != nil:
 		r.Unknown = append(r.Unknown, "the source had gone back to an earlier state; what it has accepted since may be missing")
-	case p.Link.Standby && len(source.Lineage) == 0:
-		r.Unknown = append(r.Unknown, "the source's release does not tell its broker and group configs, histories, hosts and links")
+	case p.Link.Standby && source.LacksInventory():
+		r.Unknown = append(r.Unknown, "the link has not copied the source's broker and group configs, histories, hosts and links")
 	}
 	for _, problem := range p.State.TopicProblems {
 		if !wanted(problem.Topic) {

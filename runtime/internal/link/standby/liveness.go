@@ -50,7 +50,7 @@ type standbyView struct {
 // liveness decides whether an answer is that of the owner. The standby has been asking for waited.
 func (v standbyView) liveness(a primaryAnswer, waited time.Duration) ownership.Liveness {
 	e := a.export
-	isPrimary := a.id == v.primaryID // an earlier release tells no lineage
+	isPrimary := a.id == v.primaryID // unless both lineages are known
 	if len(e.Lineage) > 0 && len(v.primary) > 0 {
 		isPrimary = e.Lineage.Compare(v.primary) != lineage.Unrelated
 	}

@@ -106,7 +106,7 @@ func (p ItemPlanner) fits(kind, name string, value json.RawMessage) bool {
 // exportedKinds returns the kinds among copied of which e has all items.
 func exportedKinds(l linkmeta.Link, e linkmeta.Export, copied map[string]linkmeta.Item) []string {
 	kinds := map[string]bool{linkapi.User: true, linkapi.Standby: true, linkapi.Topology: true}
-	if len(e.Lineage) > 0 && e.Secrets.WithheldFrom == "" { // during an upgrade, only some nodes export the inventory
+	if e.Secrets.WithheldFrom == "" {
 		for key := range copied {
 			kind, _ := linkmeta.SplitKey(key)
 			kinds[kind] = true

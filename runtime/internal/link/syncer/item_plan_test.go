@@ -5,7 +5,6 @@ package syncer
 import (
 	"testing"
 
-	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/runtime/internal/link/finding"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
@@ -40,10 +39,10 @@ func TestItemsAreComparedThreeWays(t *testing.T) {
 	}
 }
 
-func TestASourceOfAnEarlierReleaseDeletesNoHosts(t *testing.T) {
+func TestASourceThatWithholdsItemsDeletesNoHosts(t *testing.T) {
 	copied := map[string]linkmeta.Item{"fleet-host a": {}}
-	e := linkmeta.Export{Secrets: new(linkmeta.Secrets)}
-	wantEqual(t, "earlier", exportedKinds(standbyLink, e, copied), []string{"standby", "topology", "user"})
-	e.Lineage = lineage.Founded("east")
-	wantEqual(t, "current", exportedKinds(standbyLink, e, copied), []string{"fleet-host", "standby", "topology", "user"})
+	e := linkmeta.Export{Secrets: &linkmeta.Secrets{WithheldFrom: "User:link"}}
+	wantEqual(t, "withheld", exportedKinds(standbyLink, e, copied), []string{"standby", "topology", "user"})
+	e.Secrets.WithheldFrom = ""
+	wantEqual(t, "whole", exportedKinds(standbyLink, e, copied), []string{"fleet-host", "standby", "topology", "user"})
 }

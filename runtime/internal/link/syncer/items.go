@@ -357,7 +357,7 @@ func addGroupConfigs(ctx context.Context, s *session.Session, items linkmeta.Ite
 	return groups.Configs != nil && !slices.ContainsFunc(copied, func(group string) bool { return groups.Unread[group] != nil })
 }
 
-// noteUnreadGroups adds no problem: links of earlier releases were not given the right.
+// noteUnreadGroups adds no problem: a link works without the right to read group configs.
 func noteUnreadGroups(found *finding.Findings, groups settings.Groups) {
 	var denied []string
 	for group, err := range groups.Unread {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
+	"github.com/sluicehq/sluice/internal/release"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/topic/offsetgap/gapquery"
 	"github.com/sluicehq/sluice/runtime/internal/link/cluster"
@@ -62,6 +63,8 @@ type Report struct {
 	Ends   cluster.Offsets // at the source
 	Gaps   gapquery.Gaps
 	Seen   time.Time
+	// Release is that of a source that is a sluice, when the link last followed it; else 0.
+	Release release.Number
 }
 
 // NewState returns that of a link before its first pass.
@@ -165,6 +168,9 @@ func syncPass(ctx context.Context, s *Turn, first func(context.Context, *Turn)) 
 	}
 	first(ctx, s)
 	s.Fail("", syncAll(ctx, s))
+	if s.Export.Cluster != "" {
+		state.locked(func() { state.last.Release = s.Export.Release.OrPrevious() })
+	}
 	if mirror.CanRollBack(s.Link) {
 		for _, m := range mirror.Unfinished(s.Link, s.Mirrors()) {
 			s.Fail(m.Topic, mirror.ErrRollbackInterrupted)

@@ -180,9 +180,6 @@ func (p *Pass) readProgress(ctx context.Context) error {
 	if err != nil {
 		return finding.AtSource("describe the cluster", err)
 	}
-	if len(e.Lineage) == 0 { // from a node that is not upgraded yet
-		e = p.Export
-	}
 	if e.Incarnation != p.Export.Incarnation || e.Lineage.Compare(p.Export.Lineage) != lineage.Same {
 		return errors.New("a node of the source has just started")
 	}

@@ -164,7 +164,7 @@ func (p topicPlanner) usable(topic string, values map[string]string) map[string]
 			err = errors.New("it is about the source's own storage")
 		case IsTierConfig(name) && !p.hasTier:
 			err = errors.New("this cluster has no --tier, and keeps all records on its disks")
-		case name == "scale" && (!p.link.Standby || len(p.export.Lineage) == 0 && p.mirrors[topic].Configs[name] == ""):
+		case name == "scale" && !p.link.Standby:
 			err = errors.New("set it after the promotion; a group that has yet to read past a change of the partition count may get keys out of order here")
 		case err == nil && c.Passive:
 			p.Note("%s: config %s is copied, and has no effect here", topic, name)
