@@ -32,7 +32,7 @@ const (
 	HeadBytes = 57
 	// HeadKind is the first byte of an encoded Head.
 	HeadKind = 'T'
-	// refillingBit is in the encoded Bytes, which replicas of earlier releases pass on unchanged.
+	// refillingBit encodes Refilling within Bytes.
 	refillingBit = 1 << 62
 )
 

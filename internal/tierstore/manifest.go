@@ -71,7 +71,7 @@ type Manifest struct {
 	Bytes   int64         `json:"bytes"`
 	Pages   []Extent      `json:"pages,omitempty"` // the older objects
 	Objects []Extent      `json:"objects,omitempty"`
-	// Gaps are those inside the objects. Earlier releases drop them.
+	// Gaps are those inside the objects. Some may be missing: see Reader.TrackGaps.
 	Gaps offsetgap.Tracker `json:"gaps,omitzero"`
 
 	// These are for a restore, which has no Head.
@@ -79,9 +79,9 @@ type Manifest struct {
 	Written       int64         `json:"written,omitempty"` // ms
 	HighWatermark record.Offset `json:"highWatermark,omitempty"`
 	Peak          lineage.Peak  `json:"peak,omitempty"`
-	// Trimmed is the last Start that has deleted records before they expired. Earlier releases drop it.
+	// Trimmed is the last Start that has deleted records before they expired.
 	Trimmed record.Offset `json:"trimmed,omitempty"`
-	// Last is its last batch with records or a marker. Earlier releases do not write it.
+	// Last is its last batch with records or a marker. It may be nil: read it with last.
 	Last *BatchID `json:"last,omitempty"`
 
 	// onlyInFooter says that it was read from its last object, as its own file is missing or damaged.
@@ -99,14 +99,6 @@ func (m *Manifest) with(o Extent) Manifest {
 	next.End, next.Bytes, next.Objects = o.End, m.Bytes+o.Bytes, slices.Concat(m.Objects, []Extent{o})
 	next.HighWatermark = max(m.HighWatermark, o.End)
 	return next
-}
-
-// last is Last, or what is known of it.
-func (m *Manifest) last() BatchID {
-	if m.Last != nil {
-		return *m.Last
-	}
-	return BatchID{End: summarize(m.extents()).End}
 }
 
 func (m *Manifest) memory() int64 { return 256 + 104*int64(len(m.Pages)+len(m.Objects)) }

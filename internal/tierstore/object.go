@@ -17,7 +17,7 @@ const (
 	MaxObjectBytes = 30 << 20
 	// MinObjectBytes is the lowest bound that an upload is given instead.
 	MinObjectBytes = 1 << 20
-	// blockBytes is what a consumer takes of a partition in one fetch, by default. Earlier releases wrote 4 MiB.
+	// blockBytes is what a consumer takes of a partition in one fetch, by default. A reader goes by the footer.
 	blockBytes = 1<<20 - 4<<10
 
 	objectMagic  = "SLT1"

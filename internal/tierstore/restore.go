@@ -1,7 +1,6 @@
 package tierstore
 
 import (
-	"cmp"
 	"context"
 	"path"
 	"slices"
@@ -22,8 +21,8 @@ type Recoverable struct {
 	Next, Reached record.Offset
 	Trimmed       record.Offset // see Manifest
 	Last          BatchID
-	Peak          lineage.Peak // estimated for a manifest of an earlier release
-	Term          uint32       // of the last upload
+	Peak          lineage.Peak
+	Term          uint32 // of the last upload
 	Written       time.Time
 	Problem       string // what the store has lost; "" if nothing
 
@@ -61,7 +60,7 @@ func (t *Tier) find(ctx context.Context, p Partition, incarnations []Incarnation
 	r.files.lineage, r.Last = m.lineage, m.last()
 	r.Span = Span{First: m.Start, End: max(r.Last.End, m.Start), Bytes: m.Bytes, MaxTime: summarize(m.extents()).MaxTime}
 	r.Next, r.Reached = m.End, max(m.End, m.HighWatermark)
-	r.Peak = cmp.Or(m.Peak, lineage.PeakOf(int64(r.Reached)))
+	r.Peak = m.peak()
 	r.Trimmed = m.Trimmed
 	r.Term, r.Written = m.id.Term, time.UnixMilli(m.Written)
 	found, err := Reader{files: r.files, head: r.Head(), ctx: ctx}.compare(m.Manifest)

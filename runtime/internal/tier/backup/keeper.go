@@ -157,7 +157,7 @@ func (k *Keeper) Describe(status *tierapi.TierStatus) {
 	case v.Fence().Set(): // it speaks for itself
 	case k.Guard.Undecided():
 		tierapi.Warn(status, "uploads wait: the cluster is %s", guard.WatchingForOriginal)
-	case v.State.Restoring || v.Order != nil:
+	case v.RestoreIncomplete():
 		tierapi.Warn(status, "a restore from the tier is not complete; sluice restore --from-tier finishes it")
 	case k.besideOthers.Load() && !v.InUse() && !v.BackedUp():
 		tierapi.Warn(status, "this cluster is empty, and its tier has another one; to get that back, run sluice restore --from-tier before clients connect")

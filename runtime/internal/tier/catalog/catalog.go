@@ -4,7 +4,6 @@
 package catalog
 
 import (
-	"encoding/json"
 	"slices"
 	"strings"
 	"time"
@@ -25,7 +24,7 @@ type Catalog struct {
 	Lineage      lineage.Lineage `json:"lineage,omitempty"`
 	Incarnations []Incarnation   `json:"incarnations"`
 	// Sequence is in the cluster's metadata before it is here, so metadata with a lower one is an
-	// old copy. It is 0 in the catalog of an earlier release.
+	// old copy. See also Unsequenced.
 	Sequence int64   `json:"sequence,omitempty"`
 	Nodes    []int32 `json:"nodes,omitempty"`
 	// Backup says that Items is the whole inventory, and that every topic is uploaded.
@@ -55,7 +54,7 @@ type Incarnation struct {
 	Owned bool   `json:"owned,omitempty"`
 }
 
-// Group is a group's progress. Only earlier releases write Configs, which are items now.
+// Group is a group's progress. Configs is empty once a catalog is decoded: see Catalog.upgrade.
 type Group struct {
 	coordinated.Group
 	Configs map[string]string `json:"configs,omitempty"`
@@ -116,21 +115,6 @@ func (p Point) Range(topic controller.TopicID, index int32) (r Range, ok bool) {
 		return list[index], true
 	}
 	return r, false
-}
-
-// upgrade gives the catalog of an earlier release the present form.
-func (c *Catalog) upgrade() {
-	if len(c.Lineage) == 0 {
-		c.Lineage = lineage.Founded(c.Cluster)
-	}
-	for i, g := range c.Groups {
-		if len(g.Configs) > 0 {
-			value, _ := json.Marshal(g.Configs) // strings always encode
-			c.Items = append(c.Items, inventory.Item{Kind: inventory.GroupConfig, Name: g.Name, Value: value})
-			c.Groups[i].Configs = nil
-		}
-	}
-	slices.SortFunc(c.Items, inventory.Compare)
 }
 
 // IDsOf returns the ids of list, in its order.

@@ -152,7 +152,7 @@ func (s Store) PutOrigin(ctx context.Context, c ownership.Claim) error {
 	return s.Tier.PutDocument(ctx, originName(in), nil, Origin{Generation: c.Lineage.Current(), Replaces: c.Replaces})
 }
 
-// Origin reads the origin of an incarnation. Those of earlier releases have none.
+// Origin reads the origin of an incarnation, which may be missing or damaged.
 func (s Store) Origin(ctx context.Context, in tierstore.IncarnationID) (o Origin, found bool, err error) {
 	err = s.Tier.GetDocument(ctx, originName(in), nil, &o)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, tierstore.ErrDamaged) {

@@ -38,17 +38,16 @@ func (s Status) AllStopped(nodes []int32) bool {
 // A node runs again only under a controller. If that process has written one of the stops, it names
 // the newer run. Any other has written a heartbeat with a sequence that no stop knows.
 func (s Status) currentStops(nodes []int32) (stops []Stop, err error) {
-	beat := time.UnixMilli(s.At).Add(-stopSlack)
 	for _, node := range nodes {
 		stop, found := s.stops[node]
 		if !found {
 			return nil, errNotStopped
 		}
-		if stop.Sequence == 0 && (s.At == 0 || beat.After(stop.At)) {
-			return nil, fmt.Errorf("node %d has stopped under an earlier release, and may have run again", brokerid.Of(node))
+		if err := s.checkUnsequenced(node, stop); err != nil {
+			return nil, err
 		}
 		for _, other := range s.stops {
-			if stop.Sequence != 0 && other.Runs[node] > stop.Runs[node] {
+			if !stop.unsequenced() && other.Runs[node] > stop.Runs[node] {
 				return nil, fmt.Errorf("%w (node %d ran again after its last clean stop)", errNotStopped, brokerid.Of(node))
 			}
 		}
@@ -57,10 +56,15 @@ func (s Status) currentStops(nodes []int32) (stops []Stop, err error) {
 	switch {
 	case len(stops) == 0:
 		return nil, errNotStopped
-	case beat.After(LastStop(stops)) || s.Sequence > s.lastSequence(): // the writer of the last heartbeat stops after it, by the same clock
+	case s.beatsAfter(LastStop(stops)) || s.Sequence > s.lastSequence(): // the writer of the last heartbeat stops after it, by the same clock
 		return nil, ErrRanAgain
 	}
 	return stops, nil
+}
+
+// beatsAfter reports whether the heartbeat was written after a stop.
+func (s Status) beatsAfter(stop time.Time) bool {
+	return time.UnixMilli(s.At).Add(-stopSlack).After(stop)
 }
 
 // ErrRanAgain says that something is newer than the stops.
@@ -69,10 +73,7 @@ var ErrRanAgain = fmt.Errorf("%w (it ran again after its last clean stop)", errN
 // lastSequence is the highest that a node knew when it stopped.
 func (s Status) lastSequence() (last int64) {
 	for _, stop := range s.stops {
-		if stop.Sequence == 0 { // currentStops has found it to be later than the heartbeat
-			stop.Sequence = s.Sequence
-		}
-		last = max(last, stop.Sequence)
+		last = max(last, s.sequenceOf(stop))
 	}
 	return last
 }
@@ -101,7 +102,7 @@ func (s Status) CleanStop(c Stored) ([]Stop, error) {
 // knowsLastCatalog reports that no catalog after stored was completed. A stop may interrupt one.
 func (s Status) knowsLastCatalog(stored int64) bool {
 	for _, stop := range s.stops {
-		if stop.Sequence == 0 {
+		if stop.unsequenced() {
 			return false
 		}
 	}

@@ -29,7 +29,7 @@ func statusDir(in tierstore.IncarnationID) string { return in.String() + "/statu
 
 // Status is what the nodes of an incarnation have last said of themselves.
 type Status struct {
-	Heartbeat // the newest; zero for a cluster of an earlier release
+	Heartbeat // the newest; zero if there is none
 	Stopped   []int32
 
 	heartbeats, claims []string

@@ -17,7 +17,7 @@ import (
 // of the store may keep it: see Status.CleanStop.
 type Stop struct {
 	At time.Time `json:"at"`
-	// Sequence is the last that the node knew to be given to a catalog; 0 from an earlier release.
+	// Sequence is the last that the node knew to be given to a catalog. See also unsequenced.
 	Sequence int64 `json:"sequence,omitempty"`
 	// Stored is that of the last catalog that this process has completed.
 	Stored int64 `json:"stored,omitempty"`

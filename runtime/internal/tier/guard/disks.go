@@ -73,7 +73,7 @@ func (d *disks) mayDecide(ctx context.Context) bool {
 	others := slices.DeleteFunc(d.Peers.Network.Members(), func(m peerhttp.Member) bool { return m.Self || !m.Up })
 	allAnswer := true
 	for _, reply := range peerhttp.AskEach[peer.Report](ctx, d.Peers.Network, others, peer.ReportTimeout, peer.Request{Disks: true}.Encode()) {
-		if reply.Err == nil && !reply.Value.MayBeClone || peer.FromEarlierRelease(reply.Err) { // that writes regardless
+		if reply.Err == nil && !reply.Value.MayBeClone {
 			d.setGenuine()
 			return true
 		}

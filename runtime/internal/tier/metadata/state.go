@@ -67,8 +67,7 @@ type State struct {
 	Replaces []tierstore.IncarnationID `json:"replaces,omitempty"`
 	// Published says that the newest has a catalog. A node that does not see it has another store.
 	Published bool `json:"published,omitempty"`
-	// Restoring is set if an earlier release has left a restore incomplete.
-	Restoring bool `json:"restoring,omitempty"`
+	unorderedRestore
 	// Unused describes records in the incarnations that are not owned, which the cluster lacks.
 	Unused []string `json:"unused,omitempty"`
 
@@ -79,8 +78,7 @@ type State struct {
 // unusedMax bounds State.Unused.
 const unusedMax = 100
 
-// Progress describes the last catalog, and is committed before that is written. It is not part of
-// State, from which the nodes of an earlier release would drop it.
+// Progress describes the last catalog, and is committed before that is written.
 type Progress struct {
 	Sequence   int64  `json:"sequence"`
 	Generation string `json:"generation"`

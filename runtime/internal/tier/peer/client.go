@@ -2,7 +2,6 @@ package peer
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -34,12 +33,6 @@ const (
 // Encode returns q as one node sends it to another.
 func (q Request) Encode() peerhttp.Request {
 	return peerhttp.Request{Caller: peerhttp.AsNode, Method: http.MethodPost, Path: Path, Body: metadata.Encode(q)}
-}
-
-// FromEarlierRelease reports that a node does not know a field of the request, or Path.
-func FromEarlierRelease(err error) bool {
-	status, ok := errors.AsType[*peerhttp.StatusError](err)
-	return ok && (status.Status == http.StatusBadRequest || status.Status == http.StatusNotFound)
 }
 
 // Client asks the nodes of a cluster, this one included. It has no state.

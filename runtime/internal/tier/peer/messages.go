@@ -1,5 +1,5 @@
 // Package peer is what the nodes ask each other about the tier, and the client that asks.
-// Nodes of earlier releases read and write the same JSON.
+// The messages are JSON. A node refuses a Request with a field that it does not know.
 package peer
 
 import (
@@ -50,8 +50,6 @@ type Report struct {
 	Outcome          *Outcome `json:",omitempty"`
 	Written          bool     `json:",omitempty"`
 	MayBeClone       bool     `json:",omitempty"` // see guard.Guard.Genuine
-	// Restoring is set only by an earlier release, in which any node may run a restore.
-	Restoring bool `json:",omitempty"`
 }
 
 // Place is a partition. Unlike its name, it is not that of a later topic too.
@@ -117,7 +115,7 @@ type Compared struct {
 	UnexpiredEnd record.Offset `json:",omitempty"`
 	// Dropped are the offsets that a repair has dropped.
 	Dropped []tierstore.Range `json:",omitempty"`
-	// Gaps are the widest gaps of its local log, of any cause. It is nil from an earlier release, and while it waits for the store.
+	// Gaps are the widest gaps of its local log, of any cause. It is nil while it waits for the store.
 	Gaps []tierstore.Range
 }
 

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"sync"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/kafka/brokerid"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/runtime/internal/tier/peer"
 	"github.com/sluicehq/sluice/runtime/internal/tier/retry"
 )
@@ -49,12 +51,14 @@ func (d *Driver) poll(ctx context.Context, c peer.Command) (peer.Outcome, error)
 	ctx, cancel := context.WithTimeout(ctx, commandPoll+3*peer.ReportTimeout)
 	defer cancel()
 	report, err := d.Peers.AskController(ctx, peer.Request{Command: &c})
-	switch {
-	case err != nil && !peer.FromEarlierRelease(err):
+	switch status, answered := errors.AsType[*peerhttp.StatusError](err); {
+	case answered && status.Status == http.StatusBadRequest: // such as for a missing --tier, which waiting does not cure
+		text := fmt.Sprintf("the controller, node %d, refuses: %v", brokerid.Of(d.Cluster.View().Controller), err)
+		return peer.Outcome{Done: true, Failure: &peer.CommandError{Text: text, Refused: true}}, nil
+	case err != nil:
 		return peer.Outcome{}, err
 	case report.Outcome == nil:
-		text := fmt.Sprintf("the controller, node %d, runs an earlier release; upgrade it, or name it with --server", brokerid.Of(d.Cluster.View().Controller))
-		return peer.Outcome{Done: true, Failure: &peer.CommandError{Text: text, Refused: true}}, nil
+		return peer.Outcome{}, errors.New("its answer has no outcome")
 	}
 	return *report.Outcome, nil
 }

@@ -142,7 +142,6 @@ func (d *Driver) pass(ctx context.Context) {
 
 // attempt fails with controller.ErrObjectChanged if it has to begin again.
 func (d *Driver) attempt(ctx context.Context, q tierapi.TierRestore, automatic bool) (tierapi.TierRestored, error) {
-	d.Peers.AwaitNone(ctx, func(r peer.Report) bool { return r.Restoring })
 	v, err := d.Cluster.FreshView(ctx)
 	if err != nil || automatic && !v.Behind() && v.Order == nil {
 		return tierapi.TierRestored{}, err

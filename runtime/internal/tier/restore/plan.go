@@ -41,7 +41,7 @@ func (o *order) decide(v *metadata.View, s *source, occupied bool) {
 		return
 	case !ours:
 		o.Newer, o.NewerPoint = true, true
-	case s.Sequence == 0: // of an earlier release
+	case s.Unsequenced():
 		o.Newer = s.Written.After(v.Lineage.Current().Branch)
 		o.NewerPoint = o.Newer
 	default:

@@ -228,7 +228,7 @@ func (sv *surveyor) reconcileTopics(ctx context.Context) error {
 	for _, t := range sv.plan.topics {
 		if _, begun := sv.plan.before.TopicByID(t.ID); !begun && (t.action == create || t.action == replace) {
 			if err := allAnswer(); err != nil && !sv.plan.DryRun {
-				return tierapi.Refusal("every node must run this version, with --tier, to restore a topic: %v", err)
+				return tierapi.Refusal("every node must run, with --tier, to restore a topic: %v", err)
 			}
 		}
 		if t.action != keep || !sv.plan.Whole {

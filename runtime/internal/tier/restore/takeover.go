@@ -31,7 +31,7 @@ func (o takeOver) run(ctx context.Context, q tierapi.TierTakeOver) (taken tierap
 	switch f := v.Fence(); {
 	case err != nil:
 		return taken, err
-	case v.State.Restoring || v.Order != nil:
+	case v.RestoreIncomplete():
 		return taken, tierapi.Refusal("a restore is not complete; sluice restore --from-tier finishes it")
 	case f.Set() && f.By != ownership.ByTier:
 		return taken, tierapi.Refusal("the cluster is fenced: %s", f.Why)
@@ -253,7 +253,7 @@ func (o takeOver) appendDropped(ctx context.Context, unused []string, v *metadat
 			case has:
 				unused = append(unused, metadata.RecordsOf(t.Name, in))
 			case !answered && stored.Found():
-				addf(&unused, "any records of %s-%d that only %s has: no leader could compare them, so first start or upgrade its nodes", t.Name, index, in)
+				addf(&unused, "any records of %s-%d that only %s has: no leader could compare them, so first start its nodes", t.Name, index, in)
 			}
 		}
 	}

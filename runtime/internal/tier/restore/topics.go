@@ -245,7 +245,7 @@ func (r *topicRestorer) deleteExisting(ctx context.Context, here *controller.Top
 		return err
 	}
 	reports, err := r.peers.AskAll(ctx, peer.LeadersWait, peer.Request{CatchUp: true, Written: &here.ID})
-	written := mayHaveRecords(ctx, r.ends, here) // an earlier release does not report it
+	written := mayHaveRecords(ctx, r.ends, here) // also holds for a partition without a leader, of which no node may report
 	for _, node := range reports {
 		written = written || node.Written
 	}

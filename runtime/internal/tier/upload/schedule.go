@@ -78,7 +78,7 @@ type situation struct {
 	backupUnopened bool
 	// mayUpkeep and maySweep are false during a backoff.
 	mayUpkeep, maySweep bool
-	// mayMerge is also false while the tier is empty, or a node runs an earlier release.
+	// mayMerge is also false while the tier is empty.
 	mayMerge bool
 	changes  tierChanges
 	// wait is how long records wait that are not urgent.
