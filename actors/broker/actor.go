@@ -53,15 +53,15 @@ func (p *Peer) Receive(ctx actor.Context) {
 	}
 	switch m := ctx.Message().(type) {
 	case Append:
-		p.b.appender.appendFor(m, func(r Appended) { reply(r) })
+		p.b.Appender.appendFor(m, func(r Appended) { reply(r) })
 	case Fed:
-		p.b.appender.fedFor(m, func(r FedTo) { reply(r) })
+		p.b.Appender.fedFor(m, func(r FedTo) { reply(r) })
 	case AddToTxn:
 		p.b.Coordination.addFor(m, func(r AddedToTxn) { reply(r) })
 	case Coordinate:
 		p.b.Coordination.coordinateFor(m, func(r Coordinated) { reply(r) })
 	case Elect:
-		p.b.balancer.electFor(m, func(r Elected) { reply(r) })
+		p.b.Balancer.electFor(m, func(r Elected) { reply(r) })
 	case Quorum:
 		p.b.Leaders.quorumFor(func(r QuorumIs) { reply(r) })
 	case Ends:
@@ -71,15 +71,15 @@ func (p *Peer) Receive(ctx actor.Context) {
 			reply(p.b.LagReader.endsFor(ctx, m))
 		})
 	case AskChannels:
-		p.b.placement.channels.answer(m, func(r ChannelsAre) { reply(r) })
+		p.b.Placement.channels.answer(m, func(r ChannelsAre) { reply(r) })
 	case AskLogs:
-		answerLater(p.b.env, LogsAre{}, func(r LogsAre) { reply(r) }, func() LogsAre { return p.b.heldLogs.describe(m) })
+		answerLater(p.b.env, LogsAre{}, func(r LogsAre) { reply(r) }, func() LogsAre { return p.b.HeldLogs.describe(m) })
 	case LeaderNews:
 		p.b.Leaders.hear(m)
 	case DiskReport:
-		p.b.disks.hear(m)
+		p.b.Disks.hear(m)
 	case HealthReport:
-		p.b.watchdog.hear(m)
+		p.b.Watchdog.hear(m)
 	case WantNews:
 		p.b.Leaders.tellAll(m.Node)
 	case ForgetShare:

@@ -19,10 +19,10 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// appender appends to partitions whichever node leads them, and for other nodes to those
+// Appender appends to partitions whichever node leads them, and for other nodes to those
 // that this one leads. A message is numbered and sent under the lock sending, so messages
 // leave in the order of their numbers.
-type appender struct {
+type Appender struct {
 	env     *nodeEnv
 	catalog *Catalog
 	leaders *Leaders
@@ -34,7 +34,7 @@ type appender struct {
 
 // askInOrder is askPeer with a message whose Order is that in which they are sent.
 // again is after what time it is sent again; 0: never, as it would do harm.
-func askInOrder[A any](ctx context.Context, ap *appender, node int32, again time.Duration, m func(Order) any) (A, error) {
+func askInOrder[A any](ctx context.Context, ap *Appender, node int32, again time.Duration, m func(Order) any) (A, error) {
 	return askUntil[A](ctx, ap.env, node, again, func(a *ask.Asker, pid *actor.PID) {
 		ap.sending.Lock()
 		defer ap.sending.Unlock()
@@ -99,7 +99,7 @@ func (s *orders) forget() {
 	}
 }
 
-func (ap *appender) appendFor(m Append, done func(Appended)) {
+func (ap *Appender) appendFor(m Append, done func(Appended)) {
 	answer := func(a partition.Appended) {
 		done(Appended{int64(a.Base), a.LogAppendTime, int64(a.LogStart), failureOf(a.Err)})
 	}
@@ -133,7 +133,7 @@ var interrupted = notAppended(partition.ErrInterrupted)
 // appendSurely appends a batch. A marker that is refused because there is a newer
 // one, or one like it, is refused when that one is committed: it is on its way
 // perhaps, and nothing that is on its way counts.
-func (ap *appender) appendSurely(ref partition.Ref, a partition.Append) {
+func (ap *Appender) appendSurely(ref partition.Ref, a partition.Append) {
 	done := a.Done
 	a.Done = func(r partition.Appended) {
 		if !errors.Is(r.Err, partitionlog.ErrFenced) && !errors.Is(r.Err, partitionlog.ErrCoordinatorFenced) {
@@ -173,7 +173,9 @@ func awaitCommit(ctx context.Context, ref partition.Ref, epoch int32, to record.
 	return nil
 }
 
-func (ap *appender) AppendTo(id partition.ID, a partition.Append) {
+// AppendTo appends a batch to a partition, whichever node leads it. Of one that
+// fails it may be unknown whether it will be there.
+func (ap *Appender) AppendTo(id partition.ID, a partition.Append) {
 	node, epoch, ok := ap.leaders.Leader(id)
 	if !ok {
 		a.Done(notAppended(fmt.Errorf("append to %s: %w: no leader is known", id, partition.ErrNotLeader)))
@@ -182,7 +184,7 @@ func (ap *appender) AppendTo(id partition.ID, a partition.Append) {
 	ap.appendAt(node, epoch, id, a)
 }
 
-func (ap *appender) appendAt(node, epoch int32, id partition.ID, a partition.Append) {
+func (ap *Appender) appendAt(node, epoch int32, id partition.ID, a partition.Append) {
 	if node == ap.env.Settings.Node {
 		ref, err := ap.catalog.here(id, epoch)
 		if err != nil {
@@ -218,7 +220,8 @@ func (ap *appender) appendAt(node, epoch int32, id partition.ID, a partition.App
 	})
 }
 
-func (ap *appender) Target(id partition.ID) (producer.Target, error) {
+// Target is a partition for a sink, whichever node leads it.
+func (ap *Appender) Target(id partition.ID) (producer.Target, error) {
 	if ref, err := ap.catalog.Partition(id); err == nil && ref.Leading() {
 		return producer.Local(ref), nil
 	}
@@ -231,7 +234,7 @@ func (ap *appender) Target(id partition.ID) (producer.Target, error) {
 
 // target is a partition that another node leads.
 type target struct {
-	ap    *appender
+	ap    *Appender
 	id    partition.ID
 	node  int32
 	epoch int32
@@ -257,7 +260,7 @@ func (t target) Config() partition.Config {
 	return partition.Defaults()
 }
 
-func (ap *appender) fedFor(m Fed, done func(FedTo)) {
+func (ap *Appender) fedFor(m Fed, done func(FedTo)) {
 	ref, err := ap.catalog.here(m.ID, m.Epoch)
 	if err == nil && !ap.orders.accept(m.Order, m.ID, m.Feeder) {
 		return

@@ -20,13 +20,13 @@ func assemble(env Env, restored persistence.Restored) *Broker {
 	l := &Leaders{env: e, catalog: c, run: rand.Uint64(), known: leaderTable{}, nodes: map[int32]*heard{}, announcer: newAnnouncer()}
 	l.loop = newLoop("leader-updates", l.announce)
 
-	reg := &registrar{env: e, catalog: c, leaders: l, endpoints: env.Endpoints, superseded: supersession{env: e}}
+	reg := &Registrar{env: e, catalog: c, leaders: l, endpoints: env.Endpoints, superseded: supersession{env: e}}
 	reg.loop = newLoop("registration", reg.keepRegistered)
-	held := &heldLogs{env: e, catalog: c, leaders: l, logs: map[place]heldLog{}, takeovers: map[place][]int32{}}
+	held := &HeldLogs{env: e, catalog: c, leaders: l, logs: map[place]heldLog{}, takeovers: map[place][]int32{}}
 	held.loop = newLoop("salvage", held.salvage)
 
 	co := &Coordination{env: e, catalog: c, leaders: l, minProducerID: int64(restored.Incarnation)}
-	co.appender, co.progress = &appender{env: e, catalog: c, leaders: l}, &Progress{catalog: c, leaders: l}
+	co.appender, co.progress = &Appender{env: e, catalog: c, leaders: l}, &Progress{catalog: c, leaders: l}
 	co.groups.prepare(l, groupTopic, env.Settings.OffsetsPartitions, co.startGroups)
 	co.txns.prepare(l, txn.Topic, env.Settings.TransactionsPartitions, co.startTxns)
 	sc := &scaler{env: e, catalog: c, coordination: co, lagReader: &LagReader{e, c, l, co}}
@@ -37,19 +37,19 @@ func assemble(env Env, restored persistence.Restored) *Broker {
 	offsets := &offsetRecorder{env: e, catalog: c, registrar: reg}
 	offsets.loop = newLoop("offset-recorder", offsets.run)
 
-	disks := &diskMonitor{env: e, catalog: c, leaders: l, reports: map[int32]receivedReport{}}
+	disks := &DiskMonitor{env: e, catalog: c, leaders: l, reports: map[int32]receivedReport{}}
 	disks.loop = newLoop("disk-monitor", disks.monitor)
 	disks.peers.Store(new([]uint64))
-	w := &watchdog{env: e, catalog: c, leaders: l, disks: disks, groups: co, offsets: offsets, probations: map[partition.ID]*probation{}, reports: map[int32]heardHealth{}}
+	w := &Watchdog{env: e, catalog: c, leaders: l, disks: disks, groups: co, offsets: offsets, probations: map[partition.ID]*probation{}, reports: map[int32]heardHealth{}}
 	w.isolation, l.offline = newIsolation(l), w.offline
-	bal := &balancer{e, c, l, disks, w}
+	bal := &Balancer{e, c, l, disks, w}
 	re := &reassignment{env: e, catalog: c, leaders: l, disks: disks, balancer: bal}
 	re.loop = newLoop("reassignment", re.reassign)
 
 	dirs := &LogDirs{env: e, catalog: c, preferred: map[partition.ID]string{}}
 	dirs.loop = newLoop("log-dirs", dirs.run)
 
-	pl := &placement{
+	pl := &Placement{
 		env: e, catalog: c, registrar: reg, heldLogs: held, coordination: co, progress: co.progress, leaders: l, disks: disks,
 		logDirs:    dirs,
 		offsets:    offsets,
@@ -68,8 +68,8 @@ func assemble(env Env, restored persistence.Restored) *Broker {
 	disks.reassignWake, disks.transferController = re.loop.wake, bal.transferController
 	b := &Broker{
 		Catalog: c, Leaders: l, Progress: co.progress, Coordination: co, LagReader: sc.lagReader, DeletedLogs: pl.deleted, LogDirs: dirs,
-		env: e, registrar: reg, appender: co.appender, watchdog: w, balancer: bal, handover: &handover{e, c, l, bal, re.loop.wake},
-		heldLogs: held, disks: disks, placement: pl, reassignment: re,
+		env: e, Registrar: reg, Appender: co.appender, Watchdog: w, Balancer: bal, Handover: &Handover{e, c, l, bal, re.loop.wake},
+		HeldLogs: held, Disks: disks, Placement: pl, reassignment: re,
 	}
 	b.lifecycle = &lifecycle{
 		env: e, catalog: c, leaders: l, progress: co.progress, coordination: co, registrar: reg,

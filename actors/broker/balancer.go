@@ -11,19 +11,19 @@ import (
 	"github.com/sluicehq/sluice/internal/kafka/brokerid"
 )
 
-// balancer chooses the leaders of the partitions that this node leads now. It has no state.
-type balancer struct {
+// Balancer chooses the leaders of the partitions that this node leads now. It has no state.
+type Balancer struct {
 	env      *nodeEnv
 	catalog  *Catalog
 	leaders  *Leaders
-	disks    *diskMonitor
-	watchdog *watchdog
+	disks    *DiskMonitor
+	watchdog *Watchdog
 }
 
 // wantedLeader is who should lead a partition that this node leads: the preferred
 // replica, unless a full disk or a sick node is involved. Then it is the first healthy
 // in-sync replica. Without one the leader stays, so that reads and trims go on.
-func (b *balancer) wantedLeader(image *controller.Image, ref partition.Ref, p *controller.Partition) int32 {
+func (b *Balancer) wantedLeader(image *controller.Image, ref partition.Ref, p *controller.Partition) int32 {
 	preferred := image.Preferred(p)
 	me, _ := image.Broker(b.env.Node())
 	// Neither a draining node nor a third voter waits for a preferred replica that is behind.
@@ -55,7 +55,7 @@ func stopping(image *controller.Image, node int32) bool {
 
 // heir is a node that could lead a partition in the place of this one; 0: none.
 // One that is sick or has a full disk is the last choice.
-func (b *balancer) heir(r partition.Ref) (heir uint64) {
+func (b *Balancer) heir(r partition.Ref) (heir uint64) {
 	voters, _ := r.Members()
 	image := b.catalog.image()
 	for _, n := range r.InSync() {
@@ -69,7 +69,7 @@ func (b *balancer) heir(r partition.Ref) (heir uint64) {
 }
 
 // handOverMetadata has another node lead the metadata, if this one does.
-func (b *balancer) handOverMetadata() bool {
+func (b *Balancer) handOverMetadata() bool {
 	r := b.catalog.metadata.Load()
 	if r == nil || !r.Leading() {
 		return false
@@ -87,12 +87,14 @@ func (b *balancer) handOverMetadata() bool {
 }
 
 // transferController hands the metadata to a node with space, if there is one.
-func (b *balancer) transferController() bool {
+func (b *Balancer) transferController() bool {
 	r := b.catalog.metadata.Load()
 	return r != nil && r.Leading() && !b.disks.isFull(int32(b.heir(*r))) && b.handOverMetadata()
 }
 
-func (b *balancer) Elect(ctx context.Context, id partition.ID, to int32) error {
+// Elect has a partition led by another of its replicas. It blocks until that
+// replica is about to lead.
+func (b *Balancer) Elect(ctx context.Context, id partition.ID, to int32) error {
 	node, epoch, ok := b.leaders.Leader(id)
 	if !ok {
 		return fmt.Errorf("%s: %w: no leader is known", id, partition.ErrNotLeader)
@@ -102,7 +104,7 @@ func (b *balancer) Elect(ctx context.Context, id partition.ID, to int32) error {
 	return cmp.Or(err, m.Failure.error())
 }
 
-func (b *balancer) electFor(m Elect, done func(Elected)) {
+func (b *Balancer) electFor(m Elect, done func(Elected)) {
 	ref, err := b.catalog.here(m.ID, m.Epoch)
 	if err == nil && m.To != b.env.Node() && b.disks.isFull(m.To) {
 		err = fmt.Errorf("node %d cannot lead %s: %w", brokerid.Of(m.To), m.ID, errDiskFull)

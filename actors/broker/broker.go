@@ -129,19 +129,23 @@ type Broker struct {
 	LagReader    *LagReader
 	DeletedLogs  *DeletedLogs
 	LogDirs      *LogDirs
+	Registrar    *Registrar
+	Appender     *Appender
+	Watchdog     *Watchdog
+	Balancer     *Balancer
+	Handover     *Handover
+	HeldLogs     *HeldLogs
+	Disks        *DiskMonitor
+	Placement    *Placement
 
 	env          *nodeEnv
 	lifecycle    *lifecycle
-	registrar    *registrar
-	appender     *appender
-	watchdog     *watchdog
-	balancer     *balancer
-	handover     *handover
-	heldLogs     *heldLogs
-	disks        *diskMonitor
-	placement    *placement
 	reassignment *reassignment
 }
+
+// Stop ends the partitions and coordinators, and returns when they have ended:
+// the store may be closed then.
+func (b *Broker) Stop() { b.lifecycle.stop() }
 
 // metadataID is the partition that holds the metadata. Its topic's id is Kafka's.
 var (
@@ -167,13 +171,13 @@ func Start(ctx context.Context, env Env) (*Broker, error) {
 		return nil, fmt.Errorf("start the broker: %w", err)
 	}
 	b := assemble(env, restored)
-	b.placement.recovery.repaired.Store(repaired)
+	b.Placement.recovery.repaired.Store(repaired)
 	var set copyState
 	if restored.Adopting { // an earlier release has restored it
 		set = copied
 	}
-	if err = errors.Join(b.heldLogs.setState(0, set), b.registrar.branch.load(env.Store)); err == nil {
-		b.registrar.copyWaits, err = b.env.guardCopiedMetadata()
+	if err = errors.Join(b.HeldLogs.setState(0, set), b.Registrar.branch.load(env.Store)); err == nil {
+		b.Registrar.copyWaits, err = b.env.guardCopiedMetadata()
 	}
 	if err == nil {
 		b.lifecycle.unmet, err = loadUnmet(b.env, restored)
@@ -181,7 +185,7 @@ func Start(ctx context.Context, env Env) (*Broker, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start the broker: %w", err)
 	}
-	if b.registrar.copyWaits {
+	if b.Registrar.copyWaits {
 		env.Log.Warn(copyWaits)
 	}
 	if err := b.lifecycle.start(ctx); err != nil {

@@ -48,7 +48,7 @@ func start(t testing.TB, dir string) *node {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := n.Register(t.Context(), "localhost", 9092); err != nil {
+	if err := n.Registrar.RegisterListeners(t.Context(), "localhost", 9092, ""); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(n.stop)
@@ -71,7 +71,7 @@ func within(t testing.TB) context.Context {
 
 func create(t testing.TB, n *node, topics ...controller.NewTopic) {
 	t.Helper()
-	results, err := n.Controller().CreateTopics(within(t), topics, false)
+	results, err := n.Catalog.Controller().CreateTopics(within(t), topics, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -160,7 +160,7 @@ func TestMorePartitionsAreThereAtOnceAndEmpty(t *testing.T) {
 	if _, err := n.Catalog.Partition(partition.ID{Topic: "orders", Index: 1}); !errors.Is(err, broker.ErrUnknownPartition) {
 		t.Errorf("a partition that is not there: %v", err)
 	}
-	r, err := n.Controller().CreatePartitions(within(t), []controller.MorePartitions{{Name: "orders", Count: 5}}, false)
+	r, err := n.Catalog.Controller().CreatePartitions(within(t), []controller.MorePartitions{{Name: "orders", Count: 5}}, false)
 	if err != nil || r[0].Err != nil {
 		t.Fatal(err, r)
 	}
@@ -180,7 +180,7 @@ func TestADeletedTopicLeavesNothing(t *testing.T) {
 	n := start(t, t.TempDir())
 	create(t, n, newTopic("orders", 2))
 	write(t, n, "orders", 0, "old")
-	was, _ := n.Controller().Image().Topic("orders")
+	was, _ := n.Catalog.Controller().Image().Topic("orders")
 	remove(t, n, "orders")
 	if err := n.Progress.AwaitTopics(within(t)); err != nil {
 		t.Fatal(err)
@@ -212,7 +212,7 @@ func gone(t *testing.T, n *node, id controller.TopicID) {
 
 func remove(t *testing.T, n *node, name string) {
 	t.Helper()
-	r, err := n.Controller().DeleteTopics(within(t), []controller.TopicRef{{Name: name}})
+	r, err := n.Catalog.Controller().DeleteTopics(within(t), []controller.TopicRef{{Name: name}})
 	if err != nil || r[0].Err != nil {
 		t.Fatal(err, r)
 	}
@@ -223,7 +223,7 @@ func TestANodeOfAClusterServesItsTopicsAlone(t *testing.T) {
 	dir := t.TempDir()
 	one := start(t, dir)
 	create(t, one, newTopic("orders", 1))
-	if _, err := one.Controller().RegisterBroker(within(t), controller.Broker{Node: 1, Host: "localhost", Port: 9092, Store: "s", Incarnation: 7}); err != nil {
+	if _, err := one.Catalog.Controller().RegisterBroker(within(t), controller.Broker{Node: 1, Host: "localhost", Port: 9092, Store: "s", Incarnation: 7}); err != nil {
 		t.Fatal(err)
 	}
 	one.stop()
@@ -239,7 +239,7 @@ func TestLogsOfTopicsThatAreGoneAreDeletedAtTheNextStart(t *testing.T) {
 	one := start(t, dir)
 	create(t, one, newTopic("orders", 1))
 	write(t, one, "orders", 0, "a")
-	topic, _ := one.Controller().Image().Topic("orders")
+	topic, _ := one.Catalog.Controller().Image().Topic("orders")
 	one.StopFollowing()
 	remove(t, one, "orders")
 	one.stop()
@@ -278,7 +278,7 @@ func TestChangedConfigsReachThePartitionsThatRun(t *testing.T) {
 	}
 	set := func(kind controller.ResourceKind, resource, name, value string) {
 		t.Helper()
-		r, err := n.Controller().AlterConfigs(within(t), []controller.Alteration{{
+		r, err := n.Catalog.Controller().AlterConfigs(within(t), []controller.Alteration{{
 			Resource: controller.Resource{Kind: kind, Name: resource}, Ops: []controller.ConfigOp{{Name: name, Value: &value}},
 		}}, false)
 		if err != nil || r[0].Err != nil {
@@ -312,7 +312,7 @@ func TestABrokerThatFailsStartsAllItsPartsAnew(t *testing.T) {
 	write(t, n, "orders", 1, "a")
 	was, _ := n.Catalog.Partition(partition.ID{Topic: "orders", Index: 1})
 	seen := make(chan int, 100)
-	defer n.Controller().Watch(func(i *controller.Image) { seen <- len(i.Topics()) })()
+	defer n.Catalog.Controller().Watch(func(i *controller.Image) { seen <- len(i.Topics()) })()
 	if err := n.tree.Kill("broker", "for the test"); err != nil {
 		t.Fatal(err)
 	}
@@ -368,17 +368,17 @@ func TestLargeChangesOfTheMetadataSurviveRestarts(t *testing.T) {
 		noise := make([]byte, 3<<20)
 		rand.NewChaCha8([32]byte{byte(round)}).Read(noise)
 		text = base64.StdEncoding.EncodeToString(noise)
-		if _, err := one.Controller().Deploy(within(t), controller.Deployment{Name: "shop", Text: text}); err != nil {
+		if _, err := one.Catalog.Controller().Deploy(within(t), controller.Deployment{Name: "shop", Text: text}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	one.stop()
 	for range 2 {
 		n := start(t, dir)
-		if got, _ := n.Controller().Image().Deployment("shop"); got.Text != text {
+		if got, _ := n.Catalog.Controller().Image().Deployment("shop"); got.Text != text {
 			t.Errorf("of %d bytes %d came back, or others", len(text), len(got.Text))
 		}
-		if orders, ok := n.Controller().Image().Topic("orders"); !ok || len(orders.Partitions) != 3 {
+		if orders, ok := n.Catalog.Controller().Image().Topic("orders"); !ok || len(orders.Partitions) != 3 {
 			t.Errorf("orders came back as %+v", orders)
 		}
 		n.stop()
@@ -431,7 +431,7 @@ func BenchmarkStart(b *testing.B) {
 // Nobody has to make the topics of coordinators.
 func TestTheFirstQuestionForACoordinatorMakesItsTopic(t *testing.T) {
 	n := start(t, t.TempDir())
-	if _, there := n.Controller().Image().Topic("__transaction_state"); there {
+	if _, there := n.Catalog.Controller().Image().Topic("__transaction_state"); there {
 		t.Fatal("the topic is there before anybody asked")
 	}
 	first, err := n.Coordination.Txn("t1")
@@ -444,7 +444,7 @@ func TestTheFirstQuestionForACoordinatorMakesItsTopic(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	topic, _ := n.Controller().Image().Topic("__transaction_state")
+	topic, _ := n.Catalog.Controller().Image().Topic("__transaction_state")
 	if !topic.Internal || len(topic.Partitions) != 2 || topic.Configs["cleanup.policy"] != "compact" {
 		t.Errorf("the topic is %+v", topic)
 	}

@@ -54,7 +54,7 @@ func batchOf(t *testing.T, text string) record.Batch {
 func appendTo(t *testing.T, n *brokertest.Node, id partition.ID, text string) {
 	t.Helper()
 	eventually(t, "append to "+id.String(), func() bool {
-		to, err := n.Target(id)
+		to, err := n.Appender.Target(id)
 		return err == nil && appended(to, batchOf(t, text)).Err == nil
 	})
 }
@@ -76,7 +76,7 @@ func TestABatchTooLargeToForwardIsRefusedOnEveryNode(t *testing.T) {
 		var err error
 		eventually(t, "a leader is reached", func() bool {
 			var to producer.Target
-			if to, err = n.Target(id); err == nil {
+			if to, err = n.Appender.Target(id); err == nil {
 				err = appended(to, large).Err
 			}
 			return !errors.Is(err, partition.ErrNotLeader)
@@ -136,7 +136,7 @@ func TestAnotherNodeLeadsWhenOneIsGone(t *testing.T) {
 	}
 	c.Start(gone)
 	back := c.Nodes[gone]
-	if err := back.AwaitCluster(within(t)); err != nil {
+	if err := back.Registrar.AwaitCluster(within(t)); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the node catches up", func() bool {
@@ -151,10 +151,10 @@ func TestANodeThatHandsOverGetsNothingNewAlsoWhereItLeadsNothing(t *testing.T) {
 	c := brokertest.StartCluster(t, "", "", "")
 	control := c.Nodes[1].Leaders.ControllerNode()
 	leaving := c.Nodes[control%3+1]
-	if left, err := leaving.HandOver(within(t)); left > 0 || err != nil {
+	if left, err := leaving.Handover.HandOver(within(t)); left > 0 || err != nil {
 		t.Fatalf("it leads %d partitions, %v", left, err)
 	}
-	if is, _ := leaving.Controller().Image().Broker(leaving.Node()); is.State != controller.Draining {
+	if is, _ := leaving.Catalog.Controller().Image().Broker(leaving.Catalog.Node()); is.State != controller.Draining {
 		t.Errorf("the node is %v, want draining", is.State)
 	}
 }
@@ -167,7 +167,7 @@ func TestAControllerThatIsCutOffDoesNotSayThatATopicExists(t *testing.T) {
 	c.Net.Isolate(control)
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
-	results, err := c.Nodes[control].Controller().CreateTopics(ctx, []controller.NewTopic{{Name: "orders", Partitions: 1, Factor: 3}}, false)
+	results, err := c.Nodes[control].Catalog.Controller().CreateTopics(ctx, []controller.NewTopic{{Name: "orders", Partitions: 1, Factor: 3}}, false)
 	if err == nil {
 		t.Errorf("it answers %q, though the others may have deleted the topic", results[0].Err)
 	}
@@ -202,16 +202,16 @@ func TestANodeOnANewDiskUndoesNothing(t *testing.T) {
 	c.Start(3)
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
-	if err := c.Nodes[3].AwaitCluster(ctx); err == nil {
+	if err := c.Nodes[3].Registrar.AwaitCluster(ctx); err == nil {
 		t.Error("two nodes decide of which one lacks the last decision, and the other all")
 	}
 	c.Start(1)
 	for _, is := range c.Nodes {
-		if err := is.AwaitCluster(within(t)); err != nil {
+		if err := is.Registrar.AwaitCluster(within(t)); err != nil {
 			t.Fatal(err)
 		}
 		eventually(t, "all know the topic", func() bool {
-			_, ok := is.Controller().Image().Topic("orders")
+			_, ok := is.Catalog.Controller().Image().Topic("orders")
 			return ok
 		})
 		eventually(t, "the metadata is whole everywhere", func() bool { return !is.Metadata().Status().Unclean })
@@ -229,15 +229,15 @@ func TestAPartitionMovesToANodeThatJoins(t *testing.T) {
 	id := partition.ID{Topic: "orders"}
 	appendTo(t, c.Nodes[1], id, "before")
 	four := c.Add(4, "")
-	if got := four.Controller().Image().Founders; !slices.Equal(got, []int32{1, 2, 3}) {
+	if got := four.Catalog.Controller().Image().Founders; !slices.Equal(got, []int32{1, 2, 3}) {
 		t.Errorf("the new node begins with %v, the others have begun with 1, 2 and 3", got)
 	}
-	results, err := c.Nodes[2].Controller().MoveReplicas(within(t), []controller.Placement{{Topic: "orders", Replicas: []int32{4, 1, 2}}})
+	results, err := c.Nodes[2].Catalog.Controller().MoveReplicas(within(t), []controller.Placement{{Topic: "orders", Replicas: []int32{4, 1, 2}}})
 	if err != nil || results[0].Err != nil {
 		t.Fatal(err, results)
 	}
 	eventually(t, "the move is settled", func() bool {
-		topic, ok := four.Controller().Image().Topic("orders")
+		topic, ok := four.Catalog.Controller().Image().Topic("orders")
 		return ok && topic.Partitions[0].Target == nil && len(topic.Partitions[0].Replicas) == 3 && topic.Partitions[0].Replicas[0] == 4
 	})
 	eventually(t, "its log is gone where it was", func() bool {
@@ -248,7 +248,7 @@ func TestAPartitionMovesToANodeThatJoins(t *testing.T) {
 		ref, err := four.Catalog.Partition(id)
 		return err == nil && ref.HighWatermark() == 1
 	})
-	if err := c.Nodes[1].Elect(within(t), id, 4); err != nil {
+	if err := c.Nodes[1].Balancer.Elect(within(t), id, 4); err != nil {
 		node, _, _ := c.Nodes[1].Leaders.Leader(id)
 		if node != 4 {
 			t.Fatalf("elect: %v", err)
@@ -277,12 +277,12 @@ func TestTheFounderOfAClusterThatHasGrownJoinsItWithAnotherDisk(t *testing.T) {
 		return true
 	}
 	eventually(t, "all three decide about the metadata", decide)
-	want := c.Nodes[2].Controller().Image().ClusterID
+	want := c.Nodes[2].Catalog.Controller().Image().ClusterID
 	c.Stop(1)
 	c.Replace(1)
 	c.Start(1)
 	eventually(t, "all three decide about the metadata again", decide)
-	eventually(t, "the founder is of the cluster that it began", func() bool { return c.Nodes[1].Controller().Image().ClusterID == want })
+	eventually(t, "the founder is of the cluster that it began", func() bool { return c.Nodes[1].Catalog.Controller().Image().ClusterID == want })
 }
 
 // The node that began a cluster comes back with its directory as it was when it was
@@ -305,7 +305,7 @@ func TestTheFounderOfAClusterThatHasGrownUndoesNothingWithAnOldCopy(t *testing.T
 			c.Start(1)
 			c.Add(2, "")
 			c.Add(3, "")
-			if _, err := c.Nodes[2].Controller().ScaleReplicas(within(t), []controller.ReplicaCount{{Name: "orders", Factor: 3}}); err != nil {
+			if _, err := c.Nodes[2].Catalog.Controller().ScaleReplicas(within(t), []controller.ReplicaCount{{Name: "orders", Factor: 3}}); err != nil {
 				t.Fatal(err)
 			}
 			all := func(have string) func() bool {
@@ -368,7 +368,7 @@ func TestTheFounderOfTwoNodesUndoesNothingWithAnOldCopy(t *testing.T) {
 			old := c.Copy(1)
 			c.Start(1)
 			if both {
-				if _, err := c.Nodes[2].Controller().ScaleReplicas(within(t), []controller.ReplicaCount{{Name: "orders", Factor: 2}}); err != nil {
+				if _, err := c.Nodes[2].Catalog.Controller().ScaleReplicas(within(t), []controller.ReplicaCount{{Name: "orders", Factor: 2}}); err != nil {
 					t.Fatal(err)
 				}
 				eventually(t, "there are two replicas", func() bool {
@@ -388,7 +388,7 @@ func TestTheFounderOfTwoNodesUndoesNothingWithAnOldCopy(t *testing.T) {
 			} else {
 				want = "first" // nobody can say which offsets are unused
 				eventually(t, "the only replica refuses records", func() bool {
-					to, err := c.Nodes[1].Target(id)
+					to, err := c.Nodes[1].Appender.Target(id)
 					return err == nil && errors.Is(appended(to, batchOf(t, "again")).Err, partition.ErrTooFew)
 				})
 			}
@@ -397,7 +397,7 @@ func TestTheFounderOfTwoNodesUndoesNothingWithAnOldCopy(t *testing.T) {
 				return err == nil && texts(r) == want
 			})
 			for n, say := range map[int32]string{1: "its data directory is an old copy", 2: "run sluice health on n1"} {
-				eventually(t, fmt.Sprintf("node %d says of the metadata: %s", n, say), func() bool { return strings.Contains(c.Nodes[n].Obstacle(), say) })
+				eventually(t, fmt.Sprintf("node %d says of the metadata: %s", n, say), func() bool { return strings.Contains(c.Nodes[n].Registrar.Obstacle(), say) })
 			}
 		})
 	}
@@ -412,7 +412,7 @@ func TestTheFounderOfTwoNodesDoesNotGoOnWithACopyFromWhenItWasAlone(t *testing.T
 	old := c.Copy(1)
 	c.Start(1)
 	c.Add(2, "")
-	if _, err := c.Nodes[2].Controller().ScaleReplicas(within(t), []controller.ReplicaCount{{Name: "orders", Factor: 2}}); err != nil {
+	if _, err := c.Nodes[2].Catalog.Controller().ScaleReplicas(within(t), []controller.ReplicaCount{{Name: "orders", Factor: 2}}); err != nil {
 		t.Fatal(err)
 	}
 	have := func(n int32, want string) func() bool {
@@ -429,7 +429,7 @@ func TestTheFounderOfTwoNodesDoesNotGoOnWithACopyFromWhenItWasAlone(t *testing.T
 	c.Restore(1, old)
 	c.Start(1)
 	eventually(t, "the founder knows that its copy is old", func() bool {
-		return c.Nodes[1].Metadata().Status().Unclean && len(c.Nodes[1].Controller().Image().Topics()) == 0
+		return c.Nodes[1].Metadata().Status().Unclean && len(c.Nodes[1].Catalog.Controller().Image().Topics()) == 0
 	})
 	c.Stop(1)
 	c.Restore(1, newest)
@@ -447,7 +447,7 @@ func TestANodeOnAnOldCopySaysWhoHasToBeStarted(t *testing.T) {
 	c.Stop(1)
 	old := c.Copy(1)
 	c.Start(1)
-	if err := c.Nodes[1].AwaitCluster(within(t)); err != nil {
+	if err := c.Nodes[1].Registrar.AwaitCluster(within(t)); err != nil {
 		t.Fatal(err)
 	}
 	c.Stop(3)
@@ -455,16 +455,16 @@ func TestANodeOnAnOldCopySaysWhoHasToBeStarted(t *testing.T) {
 	c.Restore(1, old)
 	c.Start(1)
 	said := ""
-	eventually(t, "it says what is to be done", func() bool { said = c.Nodes[1].Obstacle(); return said != "" })
+	eventually(t, "it says what is to be done", func() bool { said = c.Nodes[1].Registrar.Obstacle(); return said != "" })
 	want := "start n3"
-	if _, named := c.Nodes[1].Controller().Image().Broker(3); !named { // the copy is from before n3 registered
+	if _, named := c.Nodes[1].Catalog.Controller().Image().Broker(3); !named { // the copy is from before n3 registered
 		want = "start node 3"
 	}
 	if !strings.HasSuffix(said, want) || strings.Contains(said, "recover") {
 		t.Errorf("it says %q, want %q", said, want)
 	}
 	c.Start(3)
-	eventually(t, "nothing is in the way any more", func() bool { return c.Nodes[1].Leaders.ControllerNode() > 0 && c.Nodes[1].Obstacle() == "" })
+	eventually(t, "nothing is in the way any more", func() bool { return c.Nodes[1].Leaders.ControllerNode() > 0 && c.Nodes[1].Registrar.Obstacle() == "" })
 }
 
 // What is on such a node alone goes on, and offsets that were given out since are not
@@ -486,7 +486,7 @@ func TestAPartitionThatIsOnANodeWithAnOldCopyAloneGoesOn(t *testing.T) {
 	c.Start(1)
 	var a partition.Appended
 	eventually(t, "it takes records", func() bool {
-		to, err := c.Nodes[1].Target(id)
+		to, err := c.Nodes[1].Appender.Target(id)
 		if err == nil {
 			a = appended(to, batchOf(t, "again"))
 		}
@@ -553,10 +553,10 @@ func TestNodesThatJoinedStartWithoutTheFirst(t *testing.T) {
 		c.Start(n)
 	}
 	for _, n := range []int32{2, 3} {
-		if err := c.Nodes[n].AwaitCluster(within(t)); err != nil {
+		if err := c.Nodes[n].Registrar.AwaitCluster(within(t)); err != nil {
 			t.Fatalf("node %d: %v", n, err)
 		}
-		if got := c.Nodes[n].Controller().Image().Founders; !slices.Equal(got, []int32{1}) {
+		if got := c.Nodes[n].Catalog.Controller().Image().Founders; !slices.Equal(got, []int32{1}) {
 			t.Errorf("node %d begins with %v, the cluster began with 1", n, got)
 		}
 	}
@@ -576,7 +576,7 @@ func TestANodeThatStartsAloneKeepsTheLogsOfTopicsItHasYetToHearOf(t *testing.T) 
 	})
 	c.Stop(1) // which keeps how far it has read
 	c.Start(1)
-	if err := c.Nodes[1].AwaitCluster(within(t)); err != nil {
+	if err := c.Nodes[1].Registrar.AwaitCluster(within(t)); err != nil {
 		t.Fatal(err)
 	}
 	here("late")
@@ -590,7 +590,7 @@ func TestANodeThatStartsAloneKeepsTheLogsOfTopicsItHasYetToHearOf(t *testing.T) 
 		_, err := c.Nodes[1].Catalog.Partition(partition.ID{Topic: "early"})
 		return err == nil
 	})
-	if _, known := c.Nodes[1].Controller().Image().Topic("late"); known {
+	if _, known := c.Nodes[1].Catalog.Controller().Image().Topic("late"); known {
 		t.Fatal("the node knows the last topic already, so this shows nothing")
 	}
 	c.Start(2)
@@ -620,7 +620,7 @@ func TestAPartitionOfANodeOnANewDiskIsReachedThroughTheOthers(t *testing.T) {
 	})
 	c.Stop(3)
 	eventually(t, "the node is fenced", func() bool {
-		b, _ := c.Nodes[1].Controller().Image().Broker(3)
+		b, _ := c.Nodes[1].Catalog.Controller().Image().Broker(3)
 		return b.State == controller.Fenced
 	})
 	c.Replace(3)
@@ -637,18 +637,18 @@ func TestTheMetadataGoOnWithoutTheLeaderThatWasRemoved(t *testing.T) {
 			c.Add(nodes, "")
 			gone := c.Nodes[nodes].Leaders.ControllerNode()
 			other := c.Nodes[gone%nodes+1]
-			if err := other.Controller().Drain(within(t), controller.Drain{Node: gone, Remove: true}); err != nil {
+			if err := other.Catalog.Controller().Drain(within(t), controller.Drain{Node: gone, Remove: true}); err != nil {
 				t.Fatal(err)
 			}
 			eventually(t, "the node is removed", func() bool {
-				is, _ := other.Controller().Image().Broker(gone)
+				is, _ := other.Catalog.Controller().Image().Broker(gone)
 				return is.State == controller.Gone
 			})
 			c.Stop(gone)
 			if nodes == 4 { // two of three voters are left
 				c.Stop((gone+1)%nodes + 1)
 			}
-			made, err := other.Controller().CreateTopics(within(t), []controller.NewTopic{{Name: "orders", Partitions: 1, Factor: 1}}, false)
+			made, err := other.Catalog.Controller().CreateTopics(within(t), []controller.NewTopic{{Name: "orders", Partitions: 1, Factor: 1}}, false)
 			if err != nil || made[0].Err != nil {
 				t.Errorf("a new topic: %v, %v", made, err)
 			}

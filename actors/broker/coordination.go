@@ -27,7 +27,7 @@ type Coordination struct {
 	env           *nodeEnv
 	catalog       *Catalog
 	leaders       *Leaders
-	appender      *appender
+	appender      *Appender
 	progress      *Progress
 	minProducerID int64 // after a restore by a release without generations
 

@@ -119,7 +119,8 @@ func (e *nodeEnv) guardCopiedMetadata() (waits bool, err error) {
 	return false, store.Do(replica.Unmark(log))
 }
 
-func (r *registrar) CopyWaits() string {
+// CopyWaits says why a node on a copied data directory does not serve yet, or returns "".
+func (r *Registrar) CopyWaits() string {
 	if !r.copyWaits || r.registered() || r.stale.Load() {
 		return ""
 	}

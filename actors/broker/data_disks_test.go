@@ -33,7 +33,7 @@ func startDiskCluster(t *testing.T, factor int16) *diskCluster {
 	c := &diskCluster{Cluster: brokertest.StartClusterWithDisks(t, 3), t: t, id: partition.ID{Topic: "orders"}}
 	announce(t, c.Nodes[1].Broker, controller.NewTopic{Name: c.id.Topic, Partitions: 1, Factor: factor})
 	c.write(1)
-	topic, _ := c.Nodes[1].Controller().Image().Topic(c.id.Topic)
+	topic, _ := c.Nodes[1].Catalog.Controller().Image().Topic(c.id.Topic)
 	c.replicas = slices.Clone(topic.Partitions[0].Replicas)
 	c.awaitWhole(c.replicas...)
 	at := slices.Index(c.replicas, c.awaitISR(len(c.replicas)))
@@ -111,7 +111,7 @@ func (c *diskCluster) awaitProblem(of int32, text string) {
 	c.t.Helper()
 	for _, asked := range c.Nodes {
 		eventually(c.t, "health says "+text, func() bool {
-			return slices.ContainsFunc(asked.Problems(of), func(p broker.Problem) bool { return strings.Contains(p.Text, text) && !p.Unready })
+			return slices.ContainsFunc(asked.Watchdog.Problems(of), func(p broker.Problem) bool { return strings.Contains(p.Text, text) && !p.Unready })
 		})
 	}
 }
@@ -202,7 +202,7 @@ func TestAnOnlyReplicaStaysOfflineAndReturnsWithItsDisk(t *testing.T) {
 	c.awaitWhole(n)
 
 	c.breakDisks(n)
-	if err := controller.FirstError(c.Nodes[n].Controller().DeleteTopics(within(t), []controller.TopicRef{{Name: c.id.Topic}})); err != nil {
+	if err := controller.FirstError(c.Nodes[n].Catalog.Controller().DeleteTopics(within(t), []controller.TopicRef{{Name: c.id.Topic}})); err != nil {
 		t.Fatal(err)
 	}
 	c.awaitProblem(n, "No replica of this node needs it")
@@ -262,7 +262,7 @@ func TestAMoveEndsAlthoughADiskFails(t *testing.T) {
 	c.Stop(joins)
 	eventually(t, "the move is ordered", func() bool {
 		move := []controller.Placement{{Topic: c.id.Topic, Replicas: []int32{stays, joins}}}
-		return controller.FirstError(c.Nodes[stays].Controller().MoveReplicas(within(t), move)) == nil
+		return controller.FirstError(c.Nodes[stays].Catalog.Controller().MoveReplicas(within(t), move)) == nil
 	})
 	awaitReplica(t, c.Nodes[stays], c.id, "the move has begun", func(r partition.Ref) bool { return len(r.Status().Learners) == 1 })
 	c.breakDisks(stays)
@@ -291,11 +291,11 @@ func TestASlowDataDiskCostsOnlyTheLeadershipOfItsReplicas(t *testing.T) {
 	c.Disk(slow).Slow.Store(true)
 	c.awaitProblem(slow, "disk "+c.Disk(slow).Dir+" is slow")
 	eventually(t, "another node leads", func() bool { return c.awaitISR(3) != slow })
-	if err := c.Nodes[1].Elect(within(t), c.id, slow); err == nil {
+	if err := c.Nodes[1].Balancer.Elect(within(t), c.id, slow); err == nil {
 		t.Error("leadership went back to the slow disk")
 	}
 	makeTopic(t, c.Cluster, "elsewhere", 1)
 	eventually(t, "the node leads a partition that is not on that disk", func() bool {
-		return c.Nodes[1].Elect(within(t), partition.ID{Topic: "elsewhere"}, slow) == nil
+		return c.Nodes[1].Balancer.Elect(within(t), partition.ID{Topic: "elsewhere"}, slow) == nil
 	})
 }

@@ -41,7 +41,7 @@ type diskSurvey struct {
 
 // checkDataDisks adds the data disks that are not well to report, and their replicas. None of that
 // makes the node unready or unfit: its other replicas work.
-func (w *watchdog) checkDataDisks(report *HealthReport) {
+func (w *Watchdog) checkDataDisks(report *HealthReport) {
 	disks := w.disks.dataDisks()
 	locate := slices.ContainsFunc(disks, func(d persistence.DiskInfo) bool { return d.Full || d.Slow || d.ReadOnly })
 	s := diskSurvey{map[string][]string{}, map[string][]string{}, map[partition.DiskState][]string{}}
@@ -148,7 +148,7 @@ func someReplicas(names []string) string {
 }
 
 // offline reports whether node's replica of a partition is on a failed or missing disk.
-func (w *watchdog) offline(id partition.ID, node int32) bool {
+func (w *Watchdog) offline(id partition.ID, node int32) bool {
 	if node != w.env.Node() {
 		return w.report(node).Offline.has(id)
 	}

@@ -24,9 +24,9 @@ const (
 // errDiskFull refuses to make a node with a full disk the leader.
 var errDiskFull = errors.New("its disk is full")
 
-// diskMonitor watches this node's disk, and knows which other nodes are full.
+// DiskMonitor watches this node's disk, and knows which other nodes are full.
 // mu guards reports; peers is replaced under it, and read without it.
-type diskMonitor struct {
+type DiskMonitor struct {
 	loop    *loop
 	env     *nodeEnv
 	catalog *Catalog
@@ -50,7 +50,7 @@ type receivedReport struct {
 }
 
 // monitor is an incarnation of broker/disk-monitor.
-func (d *diskMonitor) monitor(in *supervise.Run) {
+func (d *DiskMonitor) monitor(in *supervise.Run) {
 	var transferred time.Time
 	d.loop.every(in.Ctx, diskPollEvery, func() {
 		d.expire()
@@ -65,7 +65,7 @@ func (d *diskMonitor) monitor(in *supervise.Run) {
 }
 
 // poll measures the disk and tells the other nodes.
-func (d *diskMonitor) poll() (full bool) {
+func (d *DiskMonitor) poll() (full bool) {
 	disk, err := d.env.Store.Disk()
 	if err != nil {
 		return false // health reports it
@@ -78,14 +78,14 @@ func (d *diskMonitor) poll() (full bool) {
 	return disk.Full
 }
 
-func (d *diskMonitor) pollDataDisks() {
+func (d *DiskMonitor) pollDataDisks() {
 	disks := d.env.Store.Disks()
 	d.data.Store(new(disks[1:]))
 	d.refills.measured(capacityOf(disks).room, refilledBytes)
 }
 
 // dataDisks is their state at the last poll. It does not wait for the main disk.
-func (d *diskMonitor) dataDisks() []persistence.DiskInfo {
+func (d *DiskMonitor) dataDisks() []persistence.DiskInfo {
 	if disks := d.data.Load(); disks != nil {
 		return *disks
 	}
@@ -93,7 +93,7 @@ func (d *diskMonitor) dataDisks() []persistence.DiskInfo {
 }
 
 // usage is what the controller needs to know before it moves replicas.
-func (d *diskMonitor) usage() (controller.DiskUsage, error) {
+func (d *DiskMonitor) usage() (controller.DiskUsage, error) {
 	u := controller.DiskUsage{Replicas: map[controller.TopicID]map[int32]controller.ReplicaSize{}}
 	d.catalog.Partitions(func(r partition.Ref) {
 		if u.Replicas[r.TopicID()] == nil {
@@ -109,7 +109,7 @@ func (d *diskMonitor) usage() (controller.DiskUsage, error) {
 	return u, err
 }
 
-func (d *diskMonitor) hear(m DiskReport) {
+func (d *DiskMonitor) hear(m DiskReport) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if m.Disk.Full {
@@ -120,7 +120,7 @@ func (d *diskMonitor) hear(m DiskReport) {
 	d.publish()
 }
 
-func (d *diskMonitor) expire() {
+func (d *DiskMonitor) expire() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if len(d.reports) > 0 {
@@ -130,27 +130,27 @@ func (d *diskMonitor) expire() {
 }
 
 // publish is called with d.mu held.
-func (d *diskMonitor) publish() {
+func (d *DiskMonitor) publish() {
 	nodes := numbers[uint64](slices.Collect(maps.Keys(d.reports)))
 	d.peers.Store(&nodes)
 }
 
 // Full implements partition.Disks.
-func (d *diskMonitor) Full() []uint64 { return *d.peers.Load() }
+func (d *DiskMonitor) Full() []uint64 { return *d.peers.Load() }
 
 // Reachable implements partition.Disks.
-func (d *diskMonitor) Reachable(node uint64) bool { return d.leaders.reachable(int32(node)) }
+func (d *DiskMonitor) Reachable(node uint64) bool { return d.leaders.reachable(int32(node)) }
 
 // isFull says whether node, which may be this one, refuses records.
-func (d *diskMonitor) isFull(node int32) bool {
+func (d *DiskMonitor) isFull(node int32) bool {
 	if node == d.env.Node() {
 		return d.selfFull.Load()
 	}
 	return slices.Contains(d.Full(), uint64(node))
 }
 
-// fullDisk is the disk of a node of the cluster, if it is known to be full.
-func (d *diskMonitor) fullDisk(node int32) (disk persistence.DiskStatus, full bool) {
+// FullDisk is the disk of a node of the cluster, if it is known to be full.
+func (d *DiskMonitor) FullDisk(node int32) (disk persistence.DiskStatus, full bool) {
 	if node == d.env.Node() {
 		disk, err := d.env.Store.Disk()
 		return disk, err == nil && disk.Full

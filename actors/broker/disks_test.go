@@ -31,7 +31,7 @@ func restartWithReserve(t *testing.T, c *brokertest.Cluster, reserve int64, node
 		c.Start(n)
 	}
 	for _, n := range nodes {
-		if err := c.Nodes[n].AwaitCluster(within(t)); err != nil {
+		if err := c.Nodes[n].Registrar.AwaitCluster(within(t)); err != nil {
 			t.Fatalf("node %d: %v", n, err)
 		}
 	}
@@ -73,7 +73,7 @@ func trim(t *testing.T, c *brokertest.Cluster, id partition.ID, to record.Offset
 func awaitRefusal(t *testing.T, n *brokertest.Node, id partition.ID) {
 	t.Helper()
 	eventually(t, "records are refused for lack of space", func() bool {
-		to, err := n.Target(id)
+		to, err := n.Appender.Target(id)
 		if err != nil {
 			return false
 		}
@@ -110,7 +110,7 @@ func TestAFullClusterCommitsOffsetsTrimsAndDeletes(t *testing.T) {
 	for _, n := range c.Nodes {
 		awaitReplica(t, n, id, "every replica is trimmed", func(r partition.Ref) bool { return r.LogStart() == 1 })
 	}
-	results, err := c.Nodes[2].Controller().DeleteTopics(within(t), []controller.TopicRef{{Name: "orders"}})
+	results, err := c.Nodes[2].Catalog.Controller().DeleteTopics(within(t), []controller.TopicRef{{Name: "orders"}})
 	if err != nil || results[0].Err != nil {
 		t.Fatal(err, results)
 	}
@@ -129,7 +129,7 @@ func TestAFullNodeGivesUpLeadershipIsTrimmedAndRejoins(t *testing.T) {
 	restartWithReserve(t, c, hugeReserve, 3)
 	full := c.Nodes[3]
 	eventually(t, "the others know of the full disk", func() bool {
-		disk, ok := c.Nodes[1].FullDisk(3)
+		disk, ok := c.Nodes[1].Disks.FullDisk(3)
 		return ok && disk.Free > 0
 	})
 
@@ -138,17 +138,17 @@ func TestAFullNodeGivesUpLeadershipIsTrimmedAndRejoins(t *testing.T) {
 		if control != 1 && control != 2 {
 			return false
 		}
-		_, ok := c.Nodes[control].FullDisk(3)
+		_, ok := c.Nodes[control].Disks.FullDisk(3)
 		return ok
 	})
 	announce(t, c.Nodes[1].Broker, controller.NewTopic{Name: "pairs", Partitions: 3, Factor: 2})
-	pairs, _ := c.Nodes[1].Controller().Image().Topic("pairs")
+	pairs, _ := c.Nodes[1].Catalog.Controller().Image().Topic("pairs")
 	for _, p := range pairs.Partitions {
 		if slices.Contains(p.Replicas, 3) {
 			t.Errorf("a new partition was placed on the full node: %v", p.Replicas)
 		}
 	}
-	if moves, err := c.Nodes[1].Controller().Balance(within(t), true); err != nil || slices.ContainsFunc(moves, func(r controller.Result) bool {
+	if moves, err := c.Nodes[1].Catalog.Controller().Balance(within(t), true); err != nil || slices.ContainsFunc(moves, func(r controller.Result) bool {
 		return r.Topic.Name == "pairs" && slices.Contains(r.Topic.Partitions[0].Target, 3)
 	}) {
 		t.Errorf("balance moves replicas to the full node, or fails: %v", err)
@@ -175,7 +175,7 @@ func TestAFullNodeGivesUpLeadershipIsTrimmedAndRejoins(t *testing.T) {
 	restartWithReserve(t, c, 0, 3)
 	awaitHighWatermark(t, c.Nodes[3], id, 8)
 	eventually(t, "the others know that there is space", func() bool {
-		_, isFull := c.Nodes[1].FullDisk(3)
+		_, isFull := c.Nodes[1].Disks.FullDisk(3)
 		return !isFull
 	})
 }
@@ -217,7 +217,7 @@ func withFullNode(t *testing.T, replicas ...int32) (*brokertest.Cluster, partiti
 	id := partition.ID{Topic: "orders"}
 	makeTopic(t, c, id.Topic, 1)
 	if len(replicas) == 2 { // no third voter, so that the majority needs the full node
-		if err := c.Nodes[1].Controller().Drain(within(t), controller.Drain{Node: 2, Lasting: true}); err != nil {
+		if err := c.Nodes[1].Catalog.Controller().Drain(within(t), controller.Drain{Node: 2, Lasting: true}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -226,7 +226,7 @@ func withFullNode(t *testing.T, replicas ...int32) (*brokertest.Cluster, partiti
 	appendTo(t, c.Nodes[1], id, "before")
 	restartWithReserve(t, c, hugeReserve, 3)
 	eventually(t, "the full disk is known", func() bool {
-		_, ok := c.Nodes[1].FullDisk(3)
+		_, ok := c.Nodes[1].Disks.FullDisk(3)
 		control := c.Nodes[1].Leaders.ControllerNode()
 		return ok && (control == 1 || control == 2)
 	})
@@ -237,7 +237,7 @@ func TestAMoveToAFullNodeIsRefusedAndOneUnderWayWaitsForSpace(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	c, id := withFullNode(t, 1)
-	results, err := c.Nodes[1].Controller().MoveReplicas(within(t), []controller.Placement{{Topic: id.Topic, Replicas: []int32{3}}})
+	results, err := c.Nodes[1].Catalog.Controller().MoveReplicas(within(t), []controller.Placement{{Topic: id.Topic, Replicas: []int32{3}}})
 	if err != nil || results[0].Err == nil || !strings.Contains(results[0].Err.Error(), "node n3 has no room for partition orders-0") {
 		t.Fatalf("a move to the full node: %v, %v", results, err)
 	}
@@ -276,7 +276,7 @@ func TestAFullNodeThatCannotApplyMetadataNamesTheDisk(t *testing.T) {
 	eventually(t, "the error names the full disk", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		defer cancel()
-		err := c.Nodes[3].Controller().CatchUp(ctx)
+		err := c.Nodes[3].Catalog.Controller().CatchUp(ctx)
 		return err != nil && strings.Contains(err.Error(), "the disk of node 3 is full")
 	})
 }

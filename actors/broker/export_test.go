@@ -14,7 +14,7 @@ import (
 )
 
 // StopFollowing lets the metadata change without anything following it.
-func (b *Broker) StopFollowing() { b.placement.loop.stop() }
+func (b *Broker) StopFollowing() { b.Placement.loop.stop() }
 
 // HoldMoves leaves what this node leads where it is, until resume.
 func (b *Broker) HoldMoves() (resume func()) { return b.Hold("reassignment") }
@@ -64,8 +64,8 @@ func (b *Broker) Works(name string) bool {
 func (b *Broker) InterruptedPass() {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	b.placement.last = nil
-	_ = b.placement.become(ctx, b.Catalog.image(), false)
+	b.Placement.last = nil
+	_ = b.Placement.become(ctx, b.Catalog.image(), false)
 }
 
 // PanicAfterCoordinatorStart makes the held reconciler panic once, when it has just
@@ -98,7 +98,7 @@ func Known() func(*controller.Topic) time.Duration {
 
 // AppendAt forwards an append to another node.
 func (b *Broker) AppendAt(node int32, a partition.Append) {
-	b.appender.appendAt(node, 0, partition.ID{Topic: "orders"}, a)
+	b.Appender.appendAt(node, 0, partition.ID{Topic: "orders"}, a)
 }
 
 // StoreDir is the node's data directory.

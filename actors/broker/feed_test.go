@@ -36,7 +36,7 @@ func (f *feeder) feed(n *brokertest.Node, end int64) {
 		if ctx.Err() != nil {
 			f.t.Fatalf("no progress for a minute, with %d of %d positions there", reached, end)
 		}
-		to, err := n.Target(f.id)
+		to, err := n.Appender.Target(f.id)
 		if err == nil && at < 0 {
 			at, err = to.Fed(ctx, f.number)
 			at++
@@ -92,7 +92,7 @@ func TestWhatASinkFeedsToAnotherNodeIsThereOnce(t *testing.T) {
 		defer close(moved)
 		for range 3 {
 			for n := range c.Nodes {
-				_ = c.Nodes[1].Elect(within(t), id, n) // to where it can go
+				_ = c.Nodes[1].Balancer.Elect(within(t), id, n) // to where it can go
 			}
 		}
 	}()

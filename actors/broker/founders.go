@@ -23,7 +23,7 @@ import (
 
 // foundersOf finds out what nodes the metadata began with. A node that joins a
 // cluster asks whoever can be reached, until ctx ends.
-func (r *registrar) foundersOf(ctx context.Context) ([]int32, error) {
+func (r *Registrar) foundersOf(ctx context.Context) ([]int32, error) {
 	founders := r.env.Founders
 	var err error
 	switch {
@@ -65,7 +65,7 @@ const foundWait = 2 * time.Second
 
 // foundOnce has the only founder begin the cluster, unless it did with another
 // directory: those that have joined since are the cluster then.
-func (r *registrar) foundOnce(ctx context.Context, founders []int32) ([]int32, error) {
+func (r *Registrar) foundOnce(ctx context.Context, founders []int32) ([]int32, error) {
 	look, cancel := context.WithTimeout(ctx, foundWait)
 	defer cancel()
 	joined, err := controller.AskToJoin(look, r.env.under.system, controllerPath, r.leaders.peers, r.broker())
@@ -92,7 +92,7 @@ const controllerPath = "broker/controller"
 
 // join asks whoever can be reached, again and again: who refuses may not have
 // noticed yet that an earlier run of this node is over.
-func (r *registrar) join(ctx context.Context) ([]int32, error) {
+func (r *Registrar) join(ctx context.Context) ([]int32, error) {
 	for {
 		asked, cancel := context.WithTimeout(ctx, joinMax)
 		joined, err := controller.AskToJoin(asked, r.env.under.system, controllerPath, r.leaders.peers, r.broker())
@@ -114,7 +114,7 @@ func (r *registrar) join(ctx context.Context) ([]int32, error) {
 }
 
 // joined takes note of what the cluster says to a node that has joined.
-func (r *registrar) joined(j controller.Joined) (founders []int32, err error) {
+func (r *Registrar) joined(j controller.Joined) (founders []int32, err error) {
 	r.stale.Store(j.Stale)
 	return j.Founders, r.keepFounders(j.Founders)
 }
@@ -128,7 +128,7 @@ const knockAfter = 3 * time.Second
 //
 // The controller says only once that a store is stale, so a restart of the actor must not
 // abandon the request.
-func (r *registrar) register(in *supervise.Run) (stale bool, err error) {
+func (r *Registrar) register(in *supervise.Run) (stale bool, err error) {
 	ctx, cancel := context.WithCancel(in.Life)
 	defer cancel()
 	in.Start(func() {
@@ -147,7 +147,7 @@ func (r *registrar) register(in *supervise.Run) (stale bool, err error) {
 
 // companions are the other nodes of this node's cluster that can be reached. Before
 // it has been in one those are the founders.
-func (r *registrar) companions() []int32 {
+func (r *Registrar) companions() []int32 {
 	peers := r.leaders.peers()
 	if known, err := r.remembered(); err == nil && len(known) > 0 {
 		return peers
@@ -159,7 +159,7 @@ var foundersKey = persistence.NodeKey("founders")
 
 // remembered are the founders as this node's disk knows them; none before the
 // cluster has known the node.
-func (r *registrar) remembered() (founders []int32, err error) {
+func (r *Registrar) remembered() (founders []int32, err error) {
 	v, _, err := r.env.Store.Get(foundersKey)
 	if err == nil && len(v)%4 != 0 {
 		err = errShort
@@ -174,7 +174,7 @@ func (r *registrar) remembered() (founders []int32, err error) {
 }
 
 // remember keeps the founders for a start without settings that name them.
-func (r *registrar) remember(founders []int32) {
+func (r *Registrar) remember(founders []int32) {
 	if r.env.Exchange == nil || len(founders) == 0 {
 		return
 	}
@@ -187,7 +187,7 @@ func (r *registrar) remember(founders []int32) {
 	}
 }
 
-func (r *registrar) keepFounders(founders []int32) error {
+func (r *Registrar) keepFounders(founders []int32) error {
 	var v []byte
 	for _, n := range founders {
 		v = binary.BigEndian.AppendUint32(v, uint32(n))

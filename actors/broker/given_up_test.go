@@ -51,12 +51,12 @@ func TestWhatIsLeftOfALogMovesToANodeThatJoins(t *testing.T) {
 			appendTo(t, c.Nodes[1], id, "c")
 
 			two := c.Add(2, "")
-			moved, err := two.Controller().MoveReplicas(within(t), []controller.Placement{{Topic: "orders", Replicas: []int32{2}}})
+			moved, err := two.Catalog.Controller().MoveReplicas(within(t), []controller.Placement{{Topic: "orders", Replicas: []int32{2}}})
 			if err != nil || moved[0].Err != nil {
 				t.Fatal(err, moved)
 			}
 			eventually(t, "the partition has moved", func() bool {
-				topic, ok := two.Controller().Image().Topic("orders")
+				topic, ok := two.Catalog.Controller().Image().Topic("orders")
 				leader, _, led := two.Leaders.Leader(id)
 				return ok && topic.Partitions[0].Target == nil && led && leader == 2
 			})

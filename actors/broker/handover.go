@@ -22,16 +22,19 @@ const drainMax = 3 * time.Second
 // takeOverMax is how long a node that leads nothing more stays for its successors.
 const takeOverMax = time.Second
 
-// handover gives this node's leaderships and agents to others before it stops. It has no state.
-type handover struct {
+// Handover gives this node's leaderships and agents to others before it stops. It has no state.
+type Handover struct {
 	env          *nodeEnv
 	catalog      *Catalog
 	leaders      *Leaders
-	balancer     *balancer
+	balancer     *Balancer
 	reassignWake bell
 }
 
-func (h *handover) HandOver(ctx context.Context) (left int, err error) {
+// HandOver has other nodes lead what this one leads, and returns when they do, or
+// ctx ends; left is what this node leads then. It gets nothing new from then on, also
+// where it leads nothing now.
+func (h *Handover) HandOver(ctx context.Context) (left int, err error) {
 	err = h.depart(ctx)
 	if left = h.leadsWithOthers(); err != nil {
 		return left, err
@@ -66,7 +69,7 @@ func (h *handover) HandOver(ctx context.Context) (left int, err error) {
 
 // successorAwaited says whether there is a partition of this node of which nobody has said
 // that they lead it, though another node could.
-func (h *handover) successorAwaited() (awaited bool) {
+func (h *Handover) successorAwaited() (awaited bool) {
 	image := h.catalog.image()
 	h.catalog.replicas(func(r partition.Ref) {
 		if _, _, inSync, _ := h.leaders.Leadership(r.ID()); inSync == nil {
@@ -79,7 +82,7 @@ func (h *handover) successorAwaited() (awaited bool) {
 
 // depart has the metadata say that the node is draining, until it registers again. Where
 // nobody could take over, or the node was removed, there is nothing to say.
-func (h *handover) depart(ctx context.Context) error {
+func (h *Handover) depart(ctx context.Context) error {
 	if !h.leaders.HasSuccessor() {
 		return nil
 	}
@@ -93,7 +96,7 @@ func (h *handover) depart(ctx context.Context) error {
 }
 
 // leadsWithOthers counts the partitions that this node leads and another could.
-func (h *handover) leadsWithOthers() (n int) {
+func (h *Handover) leadsWithOthers() (n int) {
 	h.catalog.replicas(func(r partition.Ref) {
 		if r.Leading() && h.balancer.heir(r) != 0 {
 			n++
@@ -102,7 +105,9 @@ func (h *handover) leadsWithOthers() (n int) {
 	return n
 }
 
-func (h *handover) Release(ctx context.Context, runs func(agent string) bool) error {
+// Release has other nodes run those agents of this one that do not run here any more;
+// runs says which do.
+func (h *Handover) Release(ctx context.Context, runs func(agent string) bool) error {
 	ctx, cancel := context.WithTimeout(ctx, drainMax)
 	defer cancel()
 	if err := h.depart(ctx); err != nil {

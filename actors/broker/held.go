@@ -27,7 +27,7 @@ import (
 // heldLogs are the logs that this node holds back. The reconciler acts on them, and
 // broker/salvage decides. mu guards the fields below it, and is not held during I/O. Logs are
 // added only by the review, once in each run of the node.
-type heldLogs struct {
+type HeldLogs struct {
 	loop          *loop
 	env           *nodeEnv
 	catalog       *Catalog
@@ -70,7 +70,7 @@ func (at place) in(image *controller.Image) (id partition.ID, p *controller.Part
 }
 
 // holds reports whether the log must be left alone.
-func (h *heldLogs) holds(at place) bool {
+func (h *HeldLogs) holds(at place) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	_, held := h.logs[at]
@@ -78,7 +78,7 @@ func (h *heldLogs) holds(at place) bool {
 }
 
 // blocks reports whether the replica must not start: it is held, or the review may yet hold it.
-func (h *heldLogs) blocks(at place, p *controller.Partition, logs func() map[string]bool) bool {
+func (h *HeldLogs) blocks(at place, p *controller.Partition, logs func() map[string]bool) bool {
 	h.mu.Lock()
 	_, held := h.logs[at]
 	reviewed := h.reviewed
@@ -87,14 +87,14 @@ func (h *heldLogs) blocks(at place, p *controller.Partition, logs func() map[str
 }
 
 // pending reports that no partition may start, as it is not known yet which ones are held.
-func (h *heldLogs) pending() bool {
+func (h *HeldLogs) pending() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.state&copied != 0 && !h.reviewed
 }
 
 // reconcile runs before each pass of the reconciler, with a current image.
-func (h *heldLogs) reconcile(image *controller.Image) error {
+func (h *HeldLogs) reconcile(image *controller.Image) error {
 	h.mu.Lock()
 	reviewed, held, busy := h.reviewed, maps.Clone(h.logs), len(h.logs)+len(h.takeovers) > 0
 	state := h.state
@@ -128,7 +128,7 @@ func (h *heldLogs) reconcile(image *controller.Image) error {
 	return nil
 }
 
-func (h *heldLogs) setState(unset, set copyState) error {
+func (h *HeldLogs) setState(unset, set copyState) error {
 	state, err := changeCopyState(h.env.Store, unset, set)
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -137,7 +137,7 @@ func (h *heldLogs) setState(unset, set copyState) error {
 }
 
 // review finds the logs to hold, once in each run of the node.
-func (h *heldLogs) review(image *controller.Image, state copyState) error {
+func (h *HeldLogs) review(image *controller.Image, state copyState) error {
 	held, takeovers := map[place]heldLog{}, map[place][]int32{}
 	logs := raftLogs(h.env.Store)
 	for _, t := range image.Topics() {
@@ -185,7 +185,7 @@ func (h *heldLogs) review(image *controller.Image, state copyState) error {
 }
 
 // inspect reports whether log, which may be nil, is held, and the target of its takeover.
-func (h *heldLogs) inspect(at place, p *controller.Partition, log *persistence.Log, emptied bool) (hold bool, to []int32, err error) {
+func (h *HeldLogs) inspect(at place, p *controller.Partition, log *persistence.Log, emptied bool) (hold bool, to []int32, err error) {
 	store, self := h.env.Store, h.env.Node()
 	onlyHere := slices.Equal(p.Nodes(), []int32{self})
 	if log == nil || emptied {
@@ -219,7 +219,7 @@ func (h *heldLogs) inspect(at place, p *controller.Partition, log *persistence.L
 }
 
 // carryOut acts on a verdict, and reports whether the log is not held any more.
-func (h *heldLogs) carryOut(image *controller.Image, at place, v verdict, log *persistence.Log) (released bool, err error) {
+func (h *HeldLogs) carryOut(image *controller.Image, at place, v verdict, log *persistence.Log) (released bool, err error) {
 	store, self := h.env.Store, h.env.Node()
 	id, p := at.in(image)
 	switch {
@@ -242,7 +242,7 @@ func (h *heldLogs) carryOut(image *controller.Image, at place, v verdict, log *p
 }
 
 // beginTakeover makes this node the only voter in log, unless it has done so.
-func (h *heldLogs) beginTakeover(image *controller.Image, at place, p *controller.Partition, log *persistence.Log) error {
+func (h *HeldLogs) beginTakeover(image *controller.Image, at place, p *controller.Partition, log *persistence.Log) error {
 	h.mu.Lock()
 	_, begun := h.takeovers[at]
 	h.mu.Unlock()
@@ -274,7 +274,8 @@ func (h *heldLogs) beginTakeover(image *controller.Image, at place, p *controlle
 // heldListMax is how many partitions HeldPartitions names.
 const heldListMax = 20
 
-func (h *heldLogs) HeldPartitions() (list []string) {
+// HeldPartitions says of each replica that is held back after a restore what it waits for.
+func (h *HeldLogs) HeldPartitions() (list []string) {
 	image := h.catalog.image()
 	h.mu.Lock()
 	defer h.mu.Unlock()

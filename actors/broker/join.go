@@ -18,9 +18,9 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// registrar has the cluster know of this node. mu guards the fields below it.
+// Registrar has the cluster know of this node. mu guards the fields below it.
 // known never exceeds version, and the loop registers the node until they are equal.
-type registrar struct {
+type Registrar struct {
 	loop          *loop
 	env           *nodeEnv
 	catalog       *Catalog
@@ -48,7 +48,7 @@ type registrar struct {
 }
 
 // broker is this node as the metadata has it.
-func (r *registrar) broker() controller.Broker {
+func (r *Registrar) broker() controller.Broker {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	is := controller.Broker{
@@ -66,14 +66,14 @@ func (r *registrar) broker() controller.Broker {
 }
 
 // renew has the node registered once more.
-func (r *registrar) renew() {
+func (r *Registrar) renew() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.version++
 }
 
 // pending is the version to be told, and whether the cluster lacks it.
-func (r *registrar) pending() (version int, pending bool) {
+func (r *Registrar) pending() (version int, pending bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.version, r.version != r.known
@@ -83,7 +83,7 @@ var registerBackoff = backoff.Policy{Min: 100 * time.Millisecond, Max: 2 * time.
 
 // keepRegistered is an incarnation of broker/registration: it registers the node, and
 // again with each change.
-func (r *registrar) keepRegistered(in *supervise.Run) {
+func (r *Registrar) keepRegistered(in *supervise.Run) {
 	ctx := in.Ctx
 	if r.registered() {
 		r.announceRegistered() // the last incarnation may not have got to it
@@ -125,7 +125,7 @@ func (r *registrar) keepRegistered(in *supervise.Run) {
 }
 
 // noteRefusal passes on the result of an attempt to join or register, unless no controller has answered.
-func (r *registrar) noteRefusal(err error) {
+func (r *Registrar) noteRefusal(err error) {
 	if r.env.Refused == nil {
 		return
 	}
@@ -138,14 +138,14 @@ func (r *registrar) noteRefusal(err error) {
 	r.env.Refused(err)
 }
 
-func (r *registrar) announceRegistered() {
+func (r *Registrar) announceRegistered() {
 	r.told.Wake()
 	r.placementWake.ring() // partitions wait for it
 	r.remember(r.catalog.image().Founders)
 }
 
 // registered says whether the cluster knows of this run of the node.
-func (r *registrar) registered() bool {
+func (r *Registrar) registered() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.known > 0 && r.known >= r.since
@@ -153,7 +153,7 @@ func (r *registrar) registered() bool {
 
 // outdated takes note that the store is an old copy. Whoever has registered the node
 // may have been the node itself, alone.
-func (r *registrar) outdated() {
+func (r *Registrar) outdated() {
 	r.stale.Store(true)
 	r.mu.Lock()
 	r.version++
@@ -163,13 +163,14 @@ func (r *registrar) outdated() {
 }
 
 // outdatedAt is since when the store is known to be an old copy; zero: it is none.
-func (r *registrar) outdatedAt() time.Time {
+func (r *Registrar) outdatedAt() time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.old
 }
 
-func (r *registrar) AwaitCluster(ctx context.Context) error {
+// AwaitCluster returns when the cluster knows of this node, in this run of it.
+func (r *Registrar) AwaitCluster(ctx context.Context) error {
 	want, _ := r.pending()
 	if err := r.told.Until(ctx, func() bool {
 		r.mu.Lock()
@@ -181,7 +182,9 @@ func (r *registrar) AwaitCluster(ctx context.Context) error {
 	return nil
 }
 
-func (r *registrar) RegisterListeners(ctx context.Context, host string, port int32, listeners string) error {
+// RegisterListeners tells the cluster how clients reach this node (see controller.Broker), and
+// returns when it knows. If ctx ends before that, the broker goes on trying.
+func (r *Registrar) RegisterListeners(ctx context.Context, host string, port int32, listeners string) error {
 	r.mu.Lock()
 	r.endpoints = Endpoints{host, port, listeners}
 	r.version++
@@ -193,23 +196,23 @@ func (r *registrar) RegisterListeners(ctx context.Context, host string, port int
 // current says whether image has this run of the node. An earlier one may lack topics
 // whose records are here: what a node has last heard is not always on its disk. One that
 // is alone has read all there is.
-func (r *registrar) current(image *controller.Image) bool {
+func (r *Registrar) current(image *controller.Image) bool {
 	me, known := image.Broker(r.env.Settings.Node)
 	known = known && me.Store == r.env.StoreID && me.Incarnation >= r.env.Incarnation
 	return r.registered() && (known || r.env.Exchange == nil)
 }
 
 // informed is current, once the node also knows what has run in its store's absence.
-func (r *registrar) informed(image *controller.Image) bool {
+func (r *Registrar) informed(image *controller.Image) bool {
 	return r.current(image) && r.superseded.noticed.Load()
 }
 
 // behind says that the node has acknowledged more than its store has.
-func (r *registrar) behind() bool { return r.stale.Load() || r.superseded.happened() }
+func (r *Registrar) behind() bool { return r.stale.Load() || r.superseded.happened() }
 
 // only says whether no other node has a replica of a partition, or is about to. An old
 // copy of the metadata does not know that, and waits for the cluster to tell.
-func (r *registrar) only(id partition.ID) bool {
+func (r *Registrar) only(id partition.ID) bool {
 	if r.stale.Load() && (!r.registered() || !r.superseded.noticed.Load()) && !r.untold() {
 		return false
 	}

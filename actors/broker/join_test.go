@@ -13,7 +13,7 @@ import (
 
 func TestAWaitingNodeIsToldWhyTheControllerRefusesIt(t *testing.T) {
 	var told error
-	r := &registrar{env: &nodeEnv{Env: Env{Refused: func(err error) { told = err }}}}
+	r := &Registrar{env: &nodeEnv{Env: Env{Refused: func(err error) { told = err }}}}
 	for _, other := range []error{nil, controller.ErrNoController, controller.ErrNotController, context.DeadlineExceeded} {
 		if r.noteRefusal(kerr.DuplicateBrokerRegistration); !errors.Is(told, kerr.DuplicateBrokerRegistration) {
 			t.Fatalf("after a refusal the node is told %v", told)

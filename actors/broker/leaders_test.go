@@ -20,7 +20,7 @@ func placeTopic(t *testing.T, c *brokertest.Cluster, topic string, replicas ...i
 	eventually(t, "the first replica leads "+topic, func() bool {
 		node, _, _ := c.Nodes[1].Leaders.Leader(id)
 		if node != replicas[0] {
-			_ = c.Nodes[1].Elect(within(t), id, replicas[0]) // tried again
+			_ = c.Nodes[1].Balancer.Elect(within(t), id, replicas[0]) // tried again
 		}
 		return node == replicas[0]
 	})
@@ -61,7 +61,7 @@ func TestEveryNodeKnowsThePartitionsWithoutAMajority(t *testing.T) {
 	layouts["moves"] = []int32{1, 2, 3}
 	move := []controller.Placement{{Topic: "moves", Replicas: layouts["moves"]}}
 	eventually(t, "a move is ordered", func() bool {
-		return controller.FirstError(c.Nodes[1].Controller().MoveReplicas(within(t), move)) == nil
+		return controller.FirstError(c.Nodes[1].Catalog.Controller().MoveReplicas(within(t), move)) == nil
 	})
 	c.Stop(3)
 	c.Start(3)

@@ -23,10 +23,10 @@ type lifecycle struct {
 	leaders               *Leaders
 	progress              *Progress
 	coordination          *Coordination
-	registrar             *registrar
+	registrar             *Registrar
 	recovery              *recovery
 	unmet                 *unmetPeers
-	disks                 *diskMonitor
+	disks                 *DiskMonitor
 	watchdog              *supervise.Service
 	peer                  Peer
 	startOrder, stopOrder []*loop // the registrar's loop starts before the others

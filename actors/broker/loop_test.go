@@ -29,7 +29,7 @@ func awaitRestarts(t *testing.T, b *broker.Broker, name string, n int) (part sup
 // announce creates topics without waiting for their partitions.
 func announce(t *testing.T, b *broker.Broker, topics ...controller.NewTopic) {
 	t.Helper()
-	results, err := b.Controller().CreateTopics(within(t), topics, false)
+	results, err := b.Catalog.Controller().CreateTopics(within(t), topics, false)
 	if err != nil || len(results) < len(topics) || slices.ContainsFunc(results, func(r controller.Result) bool { return r.Err != nil }) {
 		t.Fatal(err, results)
 	}
@@ -71,7 +71,7 @@ func TestALoopThatPanicsOrIsKilledRestartsAlone(t *testing.T) {
 	}
 
 	create(t, n, newTopic("later", 1))
-	if err := n.Register(within(t), "elsewhere", 9092); err != nil {
+	if err := n.Registrar.RegisterListeners(within(t), "elsewhere", 9092, ""); err != nil {
 		t.Error(err)
 	}
 	if got := read(t, n, "orders", 0); got != "a" {
@@ -104,7 +104,7 @@ func TestTheReconcilerFinishesAPassThatPanicked(t *testing.T) {
 	n := start(t, t.TempDir())
 	create(t, n, newTopic("old", 1))
 	write(t, n, "old", 0, "a")
-	old, _ := n.Controller().Image().Topic("old")
+	old, _ := n.Catalog.Controller().Image().Topic("old")
 	resume := n.Hold("metadata-reconciler")
 	remove(t, n, "old")
 	_, _ = n.Coordination.Group("g") // creates the offsets topic
@@ -128,14 +128,14 @@ func TestTheScalerSealsAGenerationAfterAPanic(t *testing.T) {
 	topic.Configs = map[string]*string{"scale": new("ordered"), "scale.settle.ms": new("50")}
 	create(t, n, topic)
 	write(t, n, "orders", 0, "a")
-	results, err := n.Controller().CreatePartitions(within(t), []controller.MorePartitions{{Name: "orders", Count: 2}}, false)
+	results, err := n.Catalog.Controller().CreatePartitions(within(t), []controller.MorePartitions{{Name: "orders", Count: 2}}, false)
 	if err != nil || results[0].Err != nil {
 		t.Fatal(err, results)
 	}
 	eventually(t, "the scaler runs", func() bool { return n.PanicIn("scaler", "planted") })
 	awaitRestarts(t, n.Broker, "scaler", 1)
 	eventually(t, "the first generation is sealed", func() bool {
-		is, _ := n.Controller().Image().Topic("orders")
+		is, _ := n.Catalog.Controller().Image().Topic("orders")
 		return is.Generations[0].Seals[0] == 1
 	})
 }
@@ -149,7 +149,7 @@ func TestTheDiskMonitorReportsAFullDiskAfterAPanic(t *testing.T) {
 	awaitRestarts(t, c.Nodes[3].Broker, "disk-monitor", 1)
 	restartWithReserve(t, c, 0, 1) // it forgets the earlier reports
 	eventually(t, "the full disk is reported", func() bool {
-		_, full := c.Nodes[1].FullDisk(3)
+		_, full := c.Nodes[1].Disks.FullDisk(3)
 		return full
 	})
 }
@@ -182,7 +182,7 @@ func TestAClusterFinishesItsWorkThoughItsLoopsFail(t *testing.T) {
 	to := max(leader, 1)%3 + 1
 	send(t, c, id.Topic, to)
 	registered := make(chan error, 1)
-	go func() { registered <- c.Nodes[2].Register(within(t), "elsewhere", 9092) }()
+	go func() { registered <- c.Nodes[2].Registrar.RegisterListeners(within(t), "elsewhere", 9092, "") }()
 	failAll()
 
 	arrives(t, c, id.Topic, to)

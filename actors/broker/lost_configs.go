@@ -20,7 +20,7 @@ func noCleanup() map[string]*string {
 
 // disableCleanup keeps users' topics from deleting records by outdated configs, after a repair has
 // kept a part of the only copy of the metadata. It runs before any partition starts, and can be repeated.
-func (pl *placement) disableCleanup(ctx context.Context, image *controller.Image) error {
+func (pl *Placement) disableCleanup(ctx context.Context, image *controller.Image) error {
 	logs := raftLogs(pl.env.Store)
 	metadata := logs[metadataLogName]
 	if len(image.Brokers) > 1 || metadata == nil || pl.recovery.metadataWhole.Load() {

@@ -13,7 +13,7 @@ const recoveredPrefix = "recovered-"
 
 // recoverTopics creates a topic for the logs that a repair has left without metadata, which the
 // sweep would delete. Where there are other nodes, the metadata has come from them.
-func (pl *placement) recoverTopics(ctx context.Context, image *controller.Image) error {
+func (pl *Placement) recoverTopics(ctx context.Context, image *controller.Image) error {
 	if len(image.Brokers) > 1 {
 		return nil
 	}

@@ -13,7 +13,7 @@ import (
 // send has the first partition of a topic go to nodes; to none: back to where it was.
 func send(t *testing.T, c *brokertest.Cluster, topic string, nodes ...int32) {
 	t.Helper()
-	results, err := c.Nodes[max(1, c.Nodes[1].Leaders.ControllerNode())].Controller().MoveReplicas(within(t), []controller.Placement{{Topic: topic, Replicas: nodes}})
+	results, err := c.Nodes[max(1, c.Nodes[1].Leaders.ControllerNode())].Catalog.Controller().MoveReplicas(within(t), []controller.Placement{{Topic: topic, Replicas: nodes}})
 	if err != nil || results[0].Err != nil {
 		t.Fatal(err, results)
 	}
@@ -24,7 +24,7 @@ func arrives(t *testing.T, c *brokertest.Cluster, topic string, nodes ...int32) 
 	t.Helper()
 	for n, is := range c.Nodes {
 		eventually(t, "the move is settled", func() bool {
-			known, _ := is.Controller().Image().Topic(topic)
+			known, _ := is.Catalog.Controller().Image().Topic(topic)
 			_, err := is.Catalog.Partition(partition.ID{Topic: topic})
 			return slices.Equal(known.Partitions[0].Nodes(), nodes) &&
 				known.Partitions[0].Target == nil && (err == nil) == slices.Contains(nodes, n)
@@ -70,7 +70,7 @@ func TestAMoveThatIsGivenUpHalfWayLosesNothing(t *testing.T) {
 
 // moving says whether a node believes that the first partition of a topic is on its way.
 func moving(n *brokertest.Node, topic string) bool {
-	known, _ := n.Controller().Image().Topic(topic)
+	known, _ := n.Catalog.Controller().Image().Topic(topic)
 	return known.Partitions[0].Target != nil
 }
 
@@ -80,14 +80,14 @@ func TestANewLeaderThatIsBehindDoesNotResumeACancelledMove(t *testing.T) {
 	id := partition.ID{Topic: "orders"}
 	makeTopic(t, c, id.Topic, 1)
 	first := c.Nodes[c.Nodes[1].Leaders.ControllerNode()]
-	behind := c.Nodes[first.Node()%3+1]
-	for _, nodes := range [][]int32{{first.Node()}, {first.Node(), behind.Node(), behind.Node()%3 + 1}} {
+	behind := c.Nodes[first.Catalog.Node()%3+1]
+	for _, nodes := range [][]int32{{first.Catalog.Node()}, {first.Catalog.Node(), behind.Catalog.Node(), behind.Catalog.Node()%3 + 1}} {
 		send(t, c, id.Topic, nodes...)
 		arrives(t, c, id.Topic, nodes...)
 	}
 	resume := first.HoldMoves()
 	defer behind.HoldMoves()()
-	send(t, c, id.Topic, behind.Node())
+	send(t, c, id.Topic, behind.Catalog.Node())
 	eventually(t, "the move is heard of", func() bool { return moving(behind, id.Topic) })
 	defer behind.HoldMetadata()()
 	send(t, c, id.Topic)
@@ -97,7 +97,7 @@ func TestANewLeaderThatIsBehindDoesNotResumeACancelledMove(t *testing.T) {
 	old, _ := first.Catalog.Partition(id)
 	ref, _ := behind.Catalog.Partition(id)
 	eventually(t, "the node that is behind leads", func() bool {
-		old.Transfer(uint64(behind.Node()), func(error) {})
+		old.Transfer(uint64(behind.Catalog.Node()), func(error) {})
 		return ref.Leading()
 	})
 	behind.LookAtMoves(t.Context())
@@ -124,7 +124,7 @@ func TestADrainDoesNotWaitForAPreferredReplicaThatIsBehind(t *testing.T) {
 		first, _, ok = asked.Leaders.Leader(id)
 		return ok
 	})
-	if err := asked.Controller().Drain(within(t), controller.Drain{Node: first}); err != nil {
+	if err := asked.Catalog.Controller().Drain(within(t), controller.Drain{Node: first}); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "another node leads", func() bool {

@@ -37,7 +37,7 @@ type offsetRecorder struct {
 	loop      *loop
 	env       *nodeEnv
 	catalog   *Catalog
-	registrar *registrar
+	registrar *Registrar
 	passed    task.Broadcast
 
 	mu sync.Mutex // guards the rest

@@ -28,7 +28,7 @@ func appendWide(t *testing.T, c *brokertest.Cluster) partition.Appended {
 
 func appendOnce(t *testing.T, c *brokertest.Cluster, b record.Batch) partition.Appended {
 	t.Helper()
-	to, err := c.Nodes[3].Target(single)
+	to, err := c.Nodes[3].Appender.Target(single)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +36,7 @@ func appendOnce(t *testing.T, c *brokertest.Cluster, b record.Batch) partition.A
 }
 
 func warnsOf(n *brokertest.Node, node int32, text string) bool {
-	return slices.ContainsFunc(n.Warnings(node), func(w string) bool { return strings.Contains(w, text) })
+	return slices.ContainsFunc(n.Watchdog.Warnings(node), func(w string) bool { return strings.Contains(w, text) })
 }
 
 func TestASingleReplicaIsNeverRefusedWhileThereIsAController(t *testing.T) {

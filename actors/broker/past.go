@@ -60,7 +60,7 @@ const untoldAfter = aloneAfter + 5*time.Second
 
 // forsaken says that this node's store is an old copy, and that nobody leads the metadata
 // who could tell it what they are.
-func (r *registrar) forsaken() bool {
+func (r *Registrar) forsaken() bool {
 	metadata, since := r.catalog.metadata.Load(), r.outdatedAt()
 	if metadata == nil || since.IsZero() || time.Since(since) < untoldAfter {
 		return false
@@ -71,7 +71,7 @@ func (r *registrar) forsaken() bool {
 
 // untold says that this will stay so: others follow the metadata, and only this node
 // could lead them.
-func (r *registrar) untold() bool {
+func (r *Registrar) untold() bool {
 	if !r.forsaken() {
 		return false
 	}
@@ -80,7 +80,7 @@ func (r *registrar) untold() bool {
 }
 
 // electors are the other nodes that decide who leads the metadata, by name.
-func (r *registrar) electors(voters []uint64) (here, away []string) {
+func (r *Registrar) electors(voters []uint64) (here, away []string) {
 	for _, id := range voters {
 		node := int32(id)
 		is, _ := r.catalog.image().Broker(node)
@@ -95,7 +95,10 @@ func (r *registrar) electors(voters []uint64) (here, away []string) {
 	return here, away
 }
 
-func (r *registrar) Obstacle() string {
+// Obstacle says what an operator has to do where this node has heard of nobody who leads
+// the metadata for a while; "" where it could lead them itself, or who could is not here.
+// To give a node up is advice for where nobody else has a vote.
+func (r *Registrar) Obstacle() string {
 	metadata := r.catalog.metadata.Load()
 	if metadata == nil {
 		return ""
@@ -120,7 +123,7 @@ func (r *registrar) Obstacle() string {
 }
 
 // keepNewer says which side has what if half the voters or more are behind their own past; otherwise "".
-func (r *registrar) keepNewer(voters []uint64) string {
+func (r *Registrar) keepNewer(voters []uint64) string {
 	if r.env.Exchange == nil {
 		return ""
 	}
@@ -158,7 +161,7 @@ func heardOf(v []byte) (h replica.Heard) {
 
 // had says whether this node may have had a replica in a life before this one,
 // if it was made at an offset of the metadata.
-func (r *registrar) had(image *controller.Image, made record.Offset) bool {
+func (r *Registrar) had(image *controller.Image, made record.Offset) bool {
 	if r.lives == 0 {
 		if me, _ := image.Broker(r.env.Node()); me.Incarnation < r.env.Incarnation {
 			return true // the image is from before

@@ -26,23 +26,23 @@ import (
 	"github.com/sluicehq/sluice/internal/topic/scaling"
 )
 
-// placement makes the replicas and coordinators on this node those of the metadata. One
+// Placement makes the replicas and coordinators on this node those of the metadata. One
 // goroutine does it, one image after another; images that come while it works are passed
 // over for the newest. So it has no lock. It deletes a log only when no replica runs on it.
-type placement struct {
+type Placement struct {
 	loop         *loop
 	env          *nodeEnv
 	catalog      *Catalog
-	registrar    *registrar
+	registrar    *Registrar
 	recovery     *recovery
-	heldLogs     *heldLogs
+	heldLogs     *HeldLogs
 	coordination *Coordination
 	progress     *Progress
 	deleted      *DeletedLogs
 	copier       *metadataCopier
 	// These are handed to the partitions.
 	leaders    *Leaders
-	disks      *diskMonitor
+	disks      *DiskMonitor
 	logDirs    *LogDirs
 	offsets    *offsetRecorder
 	throttle   *throttle.Throttle
@@ -60,7 +60,7 @@ type placement struct {
 const retryAfter = time.Second
 
 // reconcile is an incarnation of broker/metadata-reconciler.
-func (pl *placement) reconcile(in *supervise.Run) {
+func (pl *Placement) reconcile(in *supervise.Run) {
 	pl.in, pl.last, pl.starts = in, nil, startPacer{}
 	ctx := in.Ctx
 	var newest atomic.Pointer[controller.Image]
@@ -133,7 +133,7 @@ const aloneAfter = 5 * time.Second
 // holdBack says for how long nothing is to be started: the cluster may know
 // better what this node has to do, and whether its store is an old copy. A node
 // whose cluster does not answer starts the partitions that are on it alone, for reading.
-func (pl *placement) holdBack(image *controller.Image, since time.Time) time.Duration {
+func (pl *Placement) holdBack(image *controller.Image, since time.Time) time.Duration {
 	if pl.registrar.current(image) {
 		return 0
 	}
@@ -146,7 +146,7 @@ func (pl *placement) holdBack(image *controller.Image, since time.Time) time.Dur
 // become starts, changes and stops partitions until they are those of image.
 // sweep also deletes the logs of topics that were deleted while the node was
 // down.
-func (pl *placement) become(ctx context.Context, image *controller.Image, sweep bool) error {
+func (pl *Placement) become(ctx context.Context, image *controller.Image, sweep bool) error {
 	old := *pl.catalog.topics.Load()
 	next := make(map[string]*running, len(old))
 	var failed error
@@ -189,7 +189,7 @@ func (pl *placement) become(ctx context.Context, image *controller.Image, sweep 
 
 // topic is t with its partitions on this node; those that run already go on, and
 // left are those that do not belong here any more.
-func (pl *placement) topic(ctx context.Context, image *controller.Image, t *controller.Topic, was *running, sameDefaults bool, logs func() map[string]bool) (is *running, left []partition.Ref, err error) {
+func (pl *Placement) topic(ctx context.Context, image *controller.Image, t *controller.Topic, was *running, sameDefaults bool, logs func() map[string]bool) (is *running, left []partition.Ref, err error) {
 	mirror, _ := image.Object(linkapi.MirrorKind, t.ID.String())
 	if restoring, ok := image.Object(controller.TierRestoringKind, t.ID.Hex()); ok {
 		mirror = restoring // the store is its source for now
@@ -279,7 +279,7 @@ func withRemovedEnds(values map[string]string, image *controller.Image, t *contr
 	return values
 }
 
-func (pl *placement) startPartition(image *controller.Image, t *controller.Topic, index int32, config partition.Config, logs func() map[string]bool) (partition.Ref, error) {
+func (pl *Placement) startPartition(image *controller.Image, t *controller.Topic, index int32, config partition.Config, logs func() map[string]bool) (partition.Ref, error) {
 	if err := pl.deleted.release(partition.LogName(t.ID, index)); err != nil { // a link reuses ids
 		return partition.Ref{}, err
 	}
@@ -331,7 +331,7 @@ func (pl *placement) startPartition(image *controller.Image, t *controller.Topic
 // end stops partitions whose topic is deleted. Their logs are deleted behind its
 // back: each takes a write of the store, and a topic of the same name, whose logs
 // have other names, need not wait for them.
-func (pl *placement) end(ctx context.Context, refs []partition.Ref) error {
+func (pl *Placement) end(ctx context.Context, refs []partition.Ref) error {
 	refs = slices.DeleteFunc(refs, func(r partition.Ref) bool { return r == partition.Ref{} })
 	for _, r := range refs {
 		pl.env.under.system.Root.Stop(r.PID())
@@ -351,7 +351,7 @@ func (pl *placement) end(ctx context.Context, refs []partition.Ref) error {
 
 // leave stops partitions that are on other nodes now, and deletes their logs.
 // They may come back one day, so this is done before anything else is.
-func (pl *placement) leave(ctx context.Context, refs []partition.Ref) error {
+func (pl *Placement) leave(ctx context.Context, refs []partition.Ref) error {
 	refs = slices.DeleteFunc(refs, func(r partition.Ref) bool { return r == partition.Ref{} })
 	for _, r := range refs {
 		pl.env.under.system.Root.Stop(r.PID())
@@ -369,7 +369,7 @@ func (pl *placement) leave(ctx context.Context, refs []partition.Ref) error {
 
 // deleteLogs deletes logs of topics that are gone. What it does not get to, the
 // next start does.
-func (pl *placement) deleteLogs(ctx context.Context, names []string) {
+func (pl *Placement) deleteLogs(ctx context.Context, names []string) {
 	if pl.env.Tier != nil {
 		names = pl.deleted.keep(pl.catalog.image(), names)
 	}
@@ -386,7 +386,7 @@ func (pl *placement) deleteLogs(ctx context.Context, names []string) {
 // sweep deletes the logs that do not belong here according to the metadata: of
 // topics that are gone, and of partitions that have moved. The node was stopped
 // before it had deleted them.
-func (pl *placement) sweep(ctx context.Context, image *controller.Image) {
+func (pl *Placement) sweep(ctx context.Context, image *controller.Image) {
 	known := map[string]bool{metadataLogName: true}
 	for _, t := range image.Topics() {
 		for n := range t.Partitions {
@@ -415,7 +415,7 @@ var reconciledPrefixes = []string{"broker/partition/", "broker/group/", "broker/
 // stopOrphans stops the partitions and coordinators that run but are not published: an
 // interrupted pass had just started them, or was about to stop them. The next pass starts
 // those that belong here again, and its sweep deletes the logs of the others.
-func (pl *placement) stopOrphans(ctx context.Context) error {
+func (pl *Placement) stopOrphans(ctx context.Context) error {
 	for {
 		orphans, err := pl.orphans(ctx)
 		if err != nil || len(orphans) == 0 {
@@ -432,7 +432,7 @@ func (pl *placement) stopOrphans(ctx context.Context) error {
 	}
 }
 
-func (pl *placement) orphans(ctx context.Context) ([]*actor.PID, error) {
+func (pl *Placement) orphans(ctx context.Context) ([]*actor.PID, error) {
 	ctx, cancel := context.WithTimeout(ctx, spawnMax)
 	defer cancel()
 	all, err := ask.For[children](ctx, pl.env.under.system, pl.env.under.broker, listChildren{})
@@ -454,3 +454,9 @@ type listChildren struct{}
 
 // children answers listChildren.
 type children []*actor.PID
+
+// CompactionStats counts the compaction of the partitions on this node.
+func (pl *Placement) CompactionStats() logcleaner.Stats { return pl.cleaners.Stats() }
+
+// ThrottledBytes counts what this node has sent to each other one under a replication throttle.
+func (pl *Placement) ThrottledBytes() map[int32]int64 { return pl.throttle.SentBytes() }

@@ -13,7 +13,7 @@ func TestClientsAreToldOfANodeUntilItIsKnownToBeGone(t *testing.T) {
 	tier.Slow(t)
 	c := brokertest.StartCluster(t, "", "", "")
 	makeTopic(t, c, "orders", 1)
-	image := c.Nodes[1].Controller().Image()
+	image := c.Nodes[1].Catalog.Controller().Image()
 	three, _ := image.Broker(3)
 	eventually(t, "1 and 3 have met", func() bool { return c.Nodes[1].Leaders.Reachable(image, 3) })
 	c.Stop(3)

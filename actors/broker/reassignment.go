@@ -21,8 +21,8 @@ type reassignment struct {
 	env      *nodeEnv
 	catalog  *Catalog
 	leaders  *Leaders
-	disks    *diskMonitor
-	balancer *balancer
+	disks    *DiskMonitor
+	balancer *Balancer
 	fallback overdueFallback // belongs to the loop
 }
 

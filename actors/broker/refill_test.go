@@ -34,7 +34,7 @@ func TestAnEmptyOrStaleReplicaIsRefilledAfterItsPartitionMoved(t *testing.T) {
 			trim(t, c, id, 1)
 			awaitReplica(t, c.Nodes[4], id, "it has the trim", func(r partition.Ref) bool { return r.LogStart() == 1 })
 			eventually(t, "another node leads", func() bool {
-				_ = c.Nodes[2].Elect(within(t), id, 2) // the result is what counts
+				_ = c.Nodes[2].Balancer.Elect(within(t), id, 2) // the result is what counts
 				node, _, _ := c.Nodes[2].Leaders.Leader(id)
 				return node == 2
 			})
@@ -45,7 +45,7 @@ func TestAnEmptyOrStaleReplicaIsRefilledAfterItsPartitionMoved(t *testing.T) {
 			}
 			c.Start(4)
 			resume := c.Nodes[4].Hold("metadata-reconciler")
-			if err := c.Nodes[4].AwaitCluster(within(t)); err != nil {
+			if err := c.Nodes[4].Registrar.AwaitCluster(within(t)); err != nil {
 				t.Fatal(err)
 			}
 			<-time.After(quiescentAfter)

@@ -58,7 +58,7 @@ func TestARepairedNodeDoesNotElectAControllerThatLacksATopic(t *testing.T) {
 	c.Start(3)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 	defer cancel()
-	if err := c.Nodes[3].AwaitCluster(ctx); err == nil {
+	if err := c.Nodes[3].Registrar.AwaitCluster(ctx); err == nil {
 		t.Fatal("nodes 2 and 3 elected a controller, but only node 1 knows the topic")
 	}
 	c.Start(1)
@@ -99,7 +99,7 @@ func TestAPartitionThatARepairLostWithItsOnlyReplicaReusesNoOffset(t *testing.T)
 	c.Start(2)
 	var a partition.Appended
 	eventually(t, "it takes records", func() bool {
-		to, err := c.Nodes[2].Target(id)
+		to, err := c.Nodes[2].Appender.Target(id)
 		if err == nil {
 			a = appended(to, batchOf(t, "again"))
 		}

@@ -50,7 +50,7 @@ func settledOn(t *testing.T, c *brokertest.Cluster, id partition.ID, nodes ...in
 	t.Helper()
 	eventually(t, id.String()+" has its replicas", func() bool {
 		for n, is := range c.Nodes {
-			topic, known := is.Controller().Image().Topic(id.Topic)
+			topic, known := is.Catalog.Controller().Image().Topic(id.Topic)
 			_, err := is.Catalog.Partition(id)
 			if c.Up(n) && (!known || topic.Partitions[0].Target != nil || !slices.Equal(topic.Partitions[0].Replicas, nodes) || (err == nil) != slices.Contains(nodes, n)) {
 				return false
@@ -62,7 +62,7 @@ func settledOn(t *testing.T, c *brokertest.Cluster, id partition.ID, nodes ...in
 
 func moveAndSettle(t *testing.T, c *brokertest.Cluster, id partition.ID, nodes ...int32) {
 	t.Helper()
-	moved, err := c.Nodes[1].Controller().MoveReplicas(within(t), []controller.Placement{{Topic: id.Topic, Replicas: nodes}})
+	moved, err := c.Nodes[1].Catalog.Controller().MoveReplicas(within(t), []controller.Placement{{Topic: id.Topic, Replicas: nodes}})
 	if err != nil || moved[0].Err != nil {
 		t.Fatal(err, moved)
 	}
@@ -118,7 +118,7 @@ func TestBackupsAcrossMovesComeBackOrAreNamed(t *testing.T) {
 	settledOn(t, c, left, 1)
 	settledOn(t, c, halved, 4, 1, 5)
 	eventually(t, "the missing partition is named, and no other", func() bool {
-		held := c.Nodes[1].HeldPartitions()
+		held := c.Nodes[1].HeldLogs.HeldPartitions()
 		return len(held) == 1 && strings.HasPrefix(held[0], "partition lost-0 is offline: no node has a complete copy")
 	})
 	if leader, _, led := c.Nodes[2].Leaders.Leader(lost); led {
@@ -146,7 +146,7 @@ func TestAMovedPartitionThatLostItsOnlyDiskIsNamedAndCanGoOn(t *testing.T) {
 	c.Restore(3, dir)
 	c.Start(3)
 	eventually(t, "the partition is named", func() bool {
-		return strings.Contains(strings.Join(c.Nodes[3].HeldPartitions(), ""), "orders-0 is offline: no node has")
+		return strings.Contains(strings.Join(c.Nodes[3].HeldLogs.HeldPartitions(), ""), "orders-0 is offline: no node has")
 	})
 	if _, err := c.Nodes[3].Catalog.Partition(id); err == nil {
 		t.Error("an empty replica runs")
@@ -163,7 +163,7 @@ func TestAPartitionMovesAlthoughItsFounderHadNotStartedIt(t *testing.T) {
 	c := brokertest.StartCluster(t, "", "", "")
 	c.Stop(2)
 	id := createOrdersOn(t, c, 2)
-	moved, err := c.Nodes[1].Controller().MoveReplicas(within(t), []controller.Placement{{Topic: id.Topic, Replicas: []int32{3}}})
+	moved, err := c.Nodes[1].Catalog.Controller().MoveReplicas(within(t), []controller.Placement{{Topic: id.Topic, Replicas: []int32{3}}})
 	if err != nil || moved[0].Err != nil {
 		t.Fatal(err, moved)
 	}
@@ -206,8 +206,8 @@ func TestABackupFromBeforeTheClusterGrewAcknowledgesNothingAlone(t *testing.T) {
 	c.Start(1)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	if err := c.Nodes[1].AwaitCluster(ctx); err == nil || !strings.Contains(c.Nodes[1].CopyWaits(), "--as-is") {
-		t.Fatalf("the restored node has registered with itself (%v), or does not say why not: %q", err, c.Nodes[1].CopyWaits())
+	if err := c.Nodes[1].Registrar.AwaitCluster(ctx); err == nil || !strings.Contains(c.Nodes[1].Registrar.CopyWaits(), "--as-is") {
+		t.Fatalf("the restored node has registered with itself (%v), or does not say why not: %q", err, c.Nodes[1].Registrar.CopyWaits())
 	}
 	c.Start(2)
 	c.Start(3)

@@ -26,7 +26,7 @@ const (
 )
 
 // describe answers AskLogs.
-func (h *heldLogs) describe(q AskLogs) LogsAre {
+func (h *HeldLogs) describe(q AskLogs) LogsAre {
 	h.mu.Lock()
 	reviewed, held, takeovers, answer := h.reviewed, maps.Clone(h.logs), maps.Clone(h.takeovers), LogsAre{AsIs: h.state&asIs != 0}
 	h.mu.Unlock()
@@ -54,7 +54,7 @@ func (h *heldLogs) describe(q AskLogs) LogsAre {
 }
 
 // salvage is an incarnation of broker/salvage. It sleeps unless logs are held.
-func (h *heldLogs) salvage(in *supervise.Run) {
+func (h *HeldLogs) salvage(in *supervise.Run) {
 	refusing := map[int32]time.Time{}
 	for h.loop.proceed(in.Ctx) {
 		h.mu.Lock()
@@ -76,7 +76,7 @@ func (h *heldLogs) salvage(in *supervise.Run) {
 }
 
 // decideAll asks every node about the undecided logs, and records the verdicts.
-func (h *heldLogs) decideAll(ctx context.Context, held map[place]heldLog, takeovers map[place][]int32, refusing map[int32]time.Time) {
+func (h *HeldLogs) decideAll(ctx context.Context, held map[place]heldLog, takeovers map[place][]int32, refusing map[int32]time.Time) {
 	var q AskLogs
 	for at, log := range held {
 		if log.verdict == undecided {
@@ -147,7 +147,7 @@ type nodeLogs struct {
 }
 
 // askAll asks the members, except those that an operator has declared lost.
-func (h *heldLogs) askAll(ctx context.Context, image *controller.Image, q AskLogs, refusing map[int32]time.Time) (nodes []nodeLogs) {
+func (h *HeldLogs) askAll(ctx context.Context, image *controller.Image, q AskLogs, refusing map[int32]time.Time) (nodes []nodeLogs) {
 	for _, member := range image.Brokers {
 		if member.State == controller.Gone || member.ControllerOnly || GivenUp(h.env.Store, member.Node, member.Store) {
 			continue
@@ -233,7 +233,7 @@ func decide(self int32, p *controller.Partition, nodes []nodeLogs, i int) heldLo
 
 // advance moves each partition that is being taken over to this node alone, and once that has
 // led it, to its replicas.
-func (h *heldLogs) advance(ctx context.Context, held map[place]heldLog, takeovers map[place][]int32) {
+func (h *HeldLogs) advance(ctx context.Context, held map[place]heldLog, takeovers map[place][]int32) {
 	image, alone := h.catalog.image(), []int32{h.env.Node()}
 	for at, to := range takeovers {
 		id, p := at.in(image)
@@ -266,7 +266,7 @@ func (h *heldLogs) advance(ctx context.Context, held map[place]heldLog, takeover
 }
 
 // recovered reports whether this node leads the partition, and its log is an ordinary one again.
-func (h *heldLogs) recovered(at place) bool {
+func (h *HeldLogs) recovered(at place) bool {
 	id, _ := at.in(h.catalog.image())
 	if ref, err := h.catalog.Partition(id); err != nil || !ref.Leading() {
 		return false
@@ -279,7 +279,7 @@ func (h *heldLogs) recovered(at place) bool {
 	return err == nil && !has.Restored
 }
 
-func (h *heldLogs) move(ctx context.Context, to controller.Placement) error {
+func (h *HeldLogs) move(ctx context.Context, to controller.Placement) error {
 	ctx, cancel := context.WithTimeout(ctx, peerMax)
 	defer cancel()
 	return controller.FirstError(h.catalog.Controller().MoveReplicas(ctx, []controller.Placement{to}))

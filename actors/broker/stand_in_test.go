@@ -28,7 +28,7 @@ func nextOffset(t *testing.T, c *brokertest.Cluster) record.Offset {
 	t.Helper()
 	var a partition.Appended
 	eventually(t, "the partition takes a record", func() bool {
-		to, err := c.Nodes[3].Target(single)
+		to, err := c.Nodes[3].Appender.Target(single)
 		if err == nil {
 			a = appended(to, batchOf(t, "x"))
 		}
@@ -42,7 +42,7 @@ func stopUntilFenced(t *testing.T, c *brokertest.Cluster) {
 	t.Helper()
 	c.Stop(3)
 	eventually(t, "node 3 is fenced", func() bool {
-		b, _ := c.Nodes[1].Controller().Image().Broker(3)
+		b, _ := c.Nodes[1].Catalog.Controller().Image().Broker(3)
 		return b.State == controller.Fenced
 	})
 }
@@ -64,7 +64,7 @@ func afterStandIn(t *testing.T) (c *brokertest.Cluster, given record.Offset) {
 func TestANodeNoticesAStandInAlthoughItsRegistrationIsTrimmed(t *testing.T) {
 	tier.Long(t)
 	c, given := afterStandIn(t)
-	standIn, _ := c.Nodes[1].Controller().Image().Broker(3)
+	standIn, _ := c.Nodes[1].Catalog.Controller().Image().Broker(3)
 	c.Stop(1)
 	c.Stop(2)
 	c.Start(3)
@@ -72,7 +72,7 @@ func TestANodeNoticesAStandInAlthoughItsRegistrationIsTrimmed(t *testing.T) {
 	defer resume()
 	c.Start(1)
 	c.Start(2)
-	control := c.Nodes[1].Controller()
+	control := c.Nodes[1].Catalog.Controller()
 	eventually(t, "node 3 is registered", func() bool {
 		b, _ := control.Image().Broker(3)
 		return b.Incarnation > standIn.Incarnation

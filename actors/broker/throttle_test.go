@@ -13,7 +13,7 @@ import (
 // throttleAll throttles every replica of a topic to rate on the leader's side.
 func throttleAll(t *testing.T, c *brokertest.Cluster, topic, rate string) {
 	t.Helper()
-	results, err := c.Nodes[1].Controller().AlterConfigs(within(t), []controller.Alteration{
+	results, err := c.Nodes[1].Catalog.Controller().AlterConfigs(within(t), []controller.Alteration{
 		{Resource: controller.Resource{Kind: controller.TopicResource, Name: topic}, Ops: []controller.ConfigOp{{Name: "leader.replication.throttled.replicas", Value: new("*")}}},
 		{Resource: controller.Resource{Kind: controller.BrokerResource}, Ops: []controller.ConfigOp{{Name: "leader.replication.throttled.rate", Value: &rate}}},
 	}, false)
@@ -48,7 +48,7 @@ func TestAThrottledMoveWaitsWhileTheISRGoesOn(t *testing.T) {
 	}
 	throttleAll(t, c, id.Topic, "100000000")
 	arrives(t, c, id.Topic, 1, 2, 4)
-	if sent := c.Nodes[1].ThrottledBytes()[4] + c.Nodes[2].ThrottledBytes()[4] + c.Nodes[3].ThrottledBytes()[4]; sent < 8*int64(len(largeRecord)) {
+	if sent := c.Nodes[1].Placement.ThrottledBytes()[4] + c.Nodes[2].Placement.ThrottledBytes()[4] + c.Nodes[3].Placement.ThrottledBytes()[4]; sent < 8*int64(len(largeRecord)) {
 		t.Errorf("%d bytes count as throttled, want all 8 large records", sent)
 	}
 }

@@ -34,6 +34,6 @@ func TestAMajorityOnSnapshotsIsRecognizedAfterItHasRunAndRestarted(t *testing.T)
 	restart(func(int32) {})
 	c.Start(3)
 	eventually(t, "node 3 says that it has the newer state", func() bool {
-		return strings.Contains(c.Nodes[3].Obstacle(), "The newer state is on")
+		return strings.Contains(c.Nodes[3].Registrar.Obstacle(), "The newer state is on")
 	})
 }

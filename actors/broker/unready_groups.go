@@ -23,7 +23,7 @@ func (c *Coordination) UnreadyGroups() (list []group.Unready) {
 }
 
 // GroupWarnings describe the UnreadyGroups of a node of the cluster, which may be this one.
-func (b *Broker) GroupWarnings(node int32) []string { return b.watchdog.report(node).GroupWarnings }
+func (b *Broker) GroupWarnings(node int32) []string { return b.Watchdog.report(node).GroupWarnings }
 
 func groupWarnings(unready []group.Unready) (warnings []string) {
 	for i, g := range unready {

@@ -24,14 +24,14 @@ const (
 	unfitMax = 1000
 )
 
-// watchdog takes leadership away from what is sick on this node, and knows what is on the others.
+// Watchdog takes leadership away from what is sick on this node, and knows what is on the others.
 // It uses no disk and no actor of this node, and so runs beside the broker in the tree.
 // mu guards reports, which has the latest report of each node.
-type watchdog struct {
+type Watchdog struct {
 	env       *nodeEnv
 	catalog   *Catalog
 	leaders   *Leaders
-	disks     *diskMonitor
+	disks     *DiskMonitor
 	isolation *isolation
 	groups    *Coordination
 	offsets   *offsetRecorder
@@ -50,7 +50,7 @@ type heardHealth struct {
 	at time.Time
 }
 
-func (w *watchdog) run(r *supervise.Run) {
+func (w *Watchdog) run(r *supervise.Run) {
 	checking := r.Work("checking the node")
 	for r.Proceed() {
 		checking.Begin()
@@ -61,7 +61,7 @@ func (w *watchdog) run(r *supervise.Run) {
 }
 
 // check is one round.
-func (w *watchdog) check() {
+func (w *Watchdog) check() {
 	peers := w.leaders.peers()
 	report := HealthReport{Node: w.env.Node(), DiskLatency: w.env.Store.SampleLatency(len(peers) > 0)}
 	giveWay := w.checkDisk(&report, peers)
@@ -76,11 +76,12 @@ func (w *watchdog) check() {
 	w.publishHealth(report)
 }
 
-func (w *watchdog) ReportActors(found []supervise.Problem) {
+// ReportActors tells the other nodes what is wrong with the actors, in place of a watchdog that does not run.
+func (w *Watchdog) ReportActors(found []supervise.Problem) {
 	w.publishHealth(HealthReport{Node: w.env.Node(), Problems: ActorProblems(found)})
 }
 
-func (w *watchdog) publishHealth(report HealthReport) {
+func (w *Watchdog) publishHealth(report HealthReport) {
 	before := w.report(report.Node)
 	w.keep(report)
 	if report.notable() || before.notable() {
@@ -99,11 +100,11 @@ func (w *watchdog) publishHealth(report HealthReport) {
 }
 
 // log does not wait: the log may be on the stalled disk.
-func (w *watchdog) log(level slog.Level, text string, args ...any) {
+func (w *Watchdog) log(level slog.Level, text string, args ...any) {
 	w.env.goFor(watchdogPath, func() { w.env.Log.Log(context.Background(), level, text, args...) })
 }
 
-func (w *watchdog) checkDisk(report *HealthReport, peers []int32) (giveWay bool) {
+func (w *Watchdog) checkDisk(report *HealthReport, peers []int32) (giveWay bool) {
 	var others []time.Duration
 	for _, node := range peers {
 		// A node of an earlier release does not tell its latency. It is presumed to beat a stall.
@@ -122,7 +123,7 @@ func (w *watchdog) checkDisk(report *HealthReport, peers []int32) (giveWay bool)
 	return giveWay
 }
 
-func (w *watchdog) checkLinks(report *HealthReport) {
+func (w *Watchdog) checkLinks(report *HealthReport) {
 	w.isolation.check()
 	if w.env.BrokenLinks != nil {
 		for _, problem := range w.env.BrokenLinks() {
@@ -137,7 +138,7 @@ func (w *watchdog) checkLinks(report *HealthReport) {
 }
 
 // checkReplicas has each replica give way whose disk, actor, coordinator or log is sick.
-func (w *watchdog) checkReplicas(report *HealthReport, found []supervise.Problem, slow bool) {
+func (w *Watchdog) checkReplicas(report *HealthReport, found []supervise.Problem, slow bool) {
 	sick := map[string]supervise.Problem{}
 	for _, p := range found {
 		if costsLeadership(p) {
@@ -201,7 +202,7 @@ func actorsOn(id partition.ID) []string {
 
 // hear takes another node's report. A healthy node answers one of a slow disk with its own
 // latency, which it does not tell otherwise.
-func (w *watchdog) hear(m HealthReport) {
+func (w *Watchdog) hear(m HealthReport) {
 	w.keep(m)
 	if len(m.Offline) > 0 {
 		w.leaders.news.Wake() // nobody need wait for their leaders
@@ -211,14 +212,14 @@ func (w *watchdog) hear(m HealthReport) {
 	}
 }
 
-func (w *watchdog) keep(m HealthReport) {
+func (w *Watchdog) keep(m HealthReport) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.reports[m.Node] = heardHealth{m, time.Now()}
 }
 
 // report is the latest that a node has said. Another node's expires, in case the all-clear was lost.
-func (w *watchdog) report(node int32) HealthReport {
+func (w *Watchdog) report(node int32) HealthReport {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
 	if r, ok := w.reports[node]; ok && (node == w.env.Node() || time.Since(r.at) < diskReportTTL) {
@@ -228,23 +229,24 @@ func (w *watchdog) report(node int32) HealthReport {
 }
 
 // works says that node's replica of a partition stores what it is sent.
-func (w *watchdog) works(id partition.ID, node uint64) bool {
+func (w *Watchdog) works(id partition.ID, node uint64) bool {
 	r := w.report(int32(node))
 	return !r.Unfit && !slices.Contains(r.UnfitFor, id) && !r.Offline.has(id) && !r.Slow.has(id) && !w.disks.isFull(int32(node))
 }
 
 // fit says that nothing keeps node from taking over a partition from a sick leader.
-func (w *watchdog) fit(id partition.ID, node uint64) bool {
+func (w *Watchdog) fit(id partition.ID, node uint64) bool {
 	return w.works(id, node) && !slices.Contains(w.report(int32(node)).Damaged, id)
 }
 
 // avoids says that node should not get a partition's leadership from a leader that works.
-func (w *watchdog) avoids(id partition.ID, node int32) bool {
+func (w *Watchdog) avoids(id partition.ID, node int32) bool {
 	r := w.report(node)
 	return !w.fit(id, uint64(node)) || r.Probation || slices.Contains(r.ProbationFor, id)
 }
 
-func (w *watchdog) Problems(node int32) []Problem {
+// Problems are what a node of the cluster, which may be this one, reports as wrong with itself.
+func (w *Watchdog) Problems(node int32) []Problem {
 	reported := w.report(node).Problems
 	if node != w.env.Node() {
 		return reported
@@ -257,3 +259,12 @@ func (w *watchdog) Problems(node int32) []Problem {
 func (r *HealthReport) notable() bool {
 	return r.DiskLatency >= reportedLatency || r.Probation || r.Unfit || len(r.Problems)+len(r.Warnings)+len(r.GroupWarnings)+len(r.ProbationFor) > 0
 }
+
+// Warnings name the full data disks, the recent losses and the unrecorded offsets of a node of the cluster, which may be this one.
+func (w *Watchdog) Warnings(node int32) []string { return w.report(node).Warnings }
+
+// WhileConnected returns a context that ends once this node is isolated from its cluster.
+func (w *Watchdog) WhileConnected() context.Context { return w.isolation.whileConnected() }
+
+// Isolated reports whether this node has been without the controller and most other nodes for a second or two.
+func (w *Watchdog) Isolated() bool { return w.WhileConnected().Err() != nil }

@@ -94,8 +94,8 @@ const topicsSecret = `{"topic":"orders","partition":0,"value":{"text":"top secre
 
 // topicsCheckACLs has asked serve orders, whose only replica is on holder.
 func topicsCheckACLs(t *testing.T, asked, holder *daemon.Daemon) {
-	control := holder.Node().Cluster.Broker().Controller()
-	orders := controller.NewTopic{Name: "orders", Partitions: -1, Factor: -1, Replicas: map[int32][]int32{0: {holder.Node().Cluster.Broker().Node()}}}
+	control := holder.Node().Cluster.Broker().Catalog.Controller()
+	orders := controller.NewTopic{Name: "orders", Partitions: -1, Factor: -1, Replicas: map[int32][]int32{0: {holder.Node().Cluster.Broker().Catalog.Node()}}}
 	if made, err := control.CreateTopics(t.Context(), []controller.NewTopic{orders}, false); err != nil || made[0].Err != nil {
 		t.Fatal(err, made)
 	}

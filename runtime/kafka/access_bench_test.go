@@ -36,11 +36,11 @@ func withRules(t testing.TB, b *broker.Broker, n int) *acl.Authorizer {
 	}
 	rules[0].Name = "shop.orders."
 	for part := range slices.Chunk(rules, 1000) {
-		if _, err := b.Controller().AlterACLs(t.Context(), controller.AlterACLs{Create: part}); err != nil {
+		if _, err := b.Catalog.Controller().AlterACLs(t.Context(), controller.AlterACLs{Create: part}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	return acl.New(acl.Config{Enabled: true}, b.Controller().Image)
+	return acl.New(acl.Config{Enabled: true}, b.Catalog.Controller().Image)
 }
 
 func TestTheChecksOfProduceAndFetchDoNotAllocate(t *testing.T) {

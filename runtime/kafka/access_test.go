@@ -73,7 +73,7 @@ func dialAsker(t *testing.T, addr string) *asker {
 // User:ANONYMOUS. On the administrator's, it is a super user.
 func startWithACLs(t *testing.T) *aclBroker {
 	authorizer := func(o *Options, super security.Principal) *acl.Authorizer {
-		return acl.New(acl.Config{Enabled: true, SuperUsers: map[security.Principal]bool{super: true}}, o.Broker.Controller().Image)
+		return acl.New(acl.Config{Enabled: true, SuperUsers: map[security.Principal]bool{super: true}}, o.Broker.Catalog.Controller().Image)
 	}
 	w := startWhole(t, func(o *Options) { o.Authorizer = authorizer(o, security.Anonymous) })
 	b := &aclBroker{principal: string(security.Anonymous), audit: &transcript{}}

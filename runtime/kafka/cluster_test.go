@@ -59,7 +59,7 @@ func (c *nodes) listen(n int32) {
 	c.servers[n], c.addrs[n] = s, addr.String()
 	host, port, _ := net.SplitHostPort(addr.String())
 	number, _ := strconv.Atoi(port)
-	if err := c.Nodes[n].Register(c.within(), host, int32(number)); err != nil {
+	if err := c.Nodes[n].Registrar.RegisterListeners(c.within(), host, int32(number), ""); err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -454,10 +454,10 @@ func TestWhoAsksTheWrongNodeIsToldTheRightOne(t *testing.T) {
 	leader := c.leader("orders", 0)
 	wrong := leader%3 + 1
 	c.eventually("the other node knows the leader", func() bool {
-		topic, _ := c.Nodes[wrong].Controller().Image().Topic("orders")
+		topic, _ := c.Nodes[wrong].Catalog.Controller().Image().Topic("orders")
 		return topic != nil && c.servers[wrong].cluster.stateOf(c.servers[wrong].cluster.image(), topic, &topic.Partitions[0]).leader == leader
 	})
-	topic, _ := c.Nodes[1].Controller().Image().Topic("orders")
+	topic, _ := c.Nodes[1].Catalog.Controller().Image().Topic("orders")
 	for version := int16(10); version <= 13; version++ {
 		resp := on[*kmsg.ProduceResponse](c.at(wrong), version, produceRequest("orders", topic.ID, 0, batchOf("x")))
 		p := resp.Topics[0].Partitions[0]
@@ -494,7 +494,7 @@ func TestReplicasThatFollowAreReadByWhoeverKnowsOfThem(t *testing.T) {
 		t.Fatal(err)
 	}
 	follows := c.leader("orders", 0)%3 + 1
-	topic, _ := c.Nodes[1].Controller().Image().Topic("orders")
+	topic, _ := c.Nodes[1].Catalog.Controller().Image().Topic("orders")
 	wantCode(t, "fetch v10", on[*kmsg.FetchResponse](c.at(follows), 10, fetchRequest("orders", topic.ID, 0, 0)).Topics[0].Partitions[0].ErrorCode, kerr.NotLeaderForPartition)
 	c.eventually("the replica has the record", func() bool {
 		p := on[*kmsg.FetchResponse](c.at(follows), 13, fetchRequest("orders", topic.ID, 0, 0)).Topics[0].Partitions[0]
@@ -509,13 +509,13 @@ func TestAShareGroupSurvivesTheLossOfALeader(t *testing.T) {
 	tier.Slow(t)
 	c := startNodes(t, "", "", "")
 	c.topic("orders", 1, 3)
-	topic, _ := c.Nodes[1].Controller().Image().Topic("orders")
+	topic, _ := c.Nodes[1].Catalog.Controller().Image().Topic("orders")
 	coordinator := c.coordinator(groupCoordinator, "g")
 	leader := c.leader("orders", 0)
 	if leader == coordinator { // so that one asks the other
 		to := leader%3 + 1
 		c.eventually("another node leads", func() bool {
-			_ = c.Nodes[1].Elect(c.within(), partition.ID{Topic: "orders"}, to)
+			_ = c.Nodes[1].Balancer.Elect(c.within(), partition.ID{Topic: "orders"}, to)
 			return c.leader("orders", 0) == to
 		})
 		leader = to

@@ -100,7 +100,7 @@ func TestATopicThatIsCreatedAutomaticallyHasItsBrokersPartitionCount(t *testing.
 	w := startWhole(t, func(o *Options) { o.AutoCreateTopics, o.AutoCreatePartitions = true, 7 })
 	partitions := func(name string) int {
 		ask[*kmsg.MetadataResponse](w, 12, &kmsg.MetadataRequest{AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}})
-		topic, created := w.o.Broker.Controller().Image().Topic(name)
+		topic, created := w.o.Broker.Catalog.Controller().Image().Topic(name)
 		if !created {
 			t.Fatalf("%s was not created", name)
 		}

@@ -133,7 +133,7 @@ func TestANodeThatIsCutOffStillNamesTheOthers(t *testing.T) {
 	c.Net.Isolate(2)
 	is := c.Nodes[2]
 	c.eventually("node 2 hears of nobody", func() bool {
-		image := is.Controller().Image()
+		image := is.Catalog.Controller().Image()
 		return !is.Leaders.Reachable(image, 1) && !is.Leaders.Reachable(image, 3)
 	})
 	cluster := on[*kmsg.DescribeClusterResponse](client, 0, kmsg.NewPtrDescribeClusterRequest())

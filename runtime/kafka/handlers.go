@@ -40,7 +40,7 @@ func newHandlers(o Options, b *broker.Broker, l Limits, v *clusterView, t *throt
 			clusterView: v, coordination: b.Coordination, progress: b.Progress, throttler: t, log: o.Log, ceilings: ceilings,
 			autoTopic: controller.NewTopic{Partitions: o.AutoCreatePartitions, Factor: o.AutoCreateFactor},
 		},
-		partitions: &partitionHandler{clusterView: v, logDirs: b.LogDirs, elect: b.Elect},
+		partitions: &partitionHandler{clusterView: v, logDirs: b.LogDirs, elect: b.Balancer.Elect},
 		configs:    &configHandler{v, b.LogDirs, b.Progress, o.Log, o.Certificates, ceilings},
 		security:   &securityHandler{v, o.Authorizer != nil, o.Credentials},
 		tokens:     &tokenHandler{cluster: v, tokens: o.Tokens, log: o.Log},

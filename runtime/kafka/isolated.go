@@ -25,7 +25,7 @@ const redirectGrace = 300 * time.Millisecond
 // process have no other node to turn to, and wait.
 func (r *request) whileConnected() context.Context {
 	if o := &r.conn.server.o; !o.Inside {
-		return o.Broker.WhileConnected()
+		return o.Broker.Watchdog.WhileConnected()
 	}
 	return context.Background()
 }

@@ -37,12 +37,12 @@ func TestBothEndsOfABrokenLinkServe(t *testing.T) {
 	c := startNodes(t, "", "", "")
 	control := c.Nodes[1].Leaders.ControllerNode()
 	other := c.Nodes[control%3+1]
-	c.Net.Cut(control, other.Node())
-	reachable := func() bool { return other.Leaders.Reachable(other.Controller().Image(), control) }
+	c.Net.Cut(control, other.Catalog.Node())
+	reachable := func() bool { return other.Leaders.Reachable(other.Catalog.Controller().Image(), control) }
 	c.eventually("the cut is noticed", func() bool { return !reachable() })
 	c.eventually("the third node relays", reachable)
 	c.servesFrom(control, "orders")
-	c.servesFrom(other.Node(), "payments")
+	c.servesFrom(other.Catalog.Node(), "payments")
 }
 
 func TestAnIsolatedNodeSendsItsClientsToTheOthers(t *testing.T) {
@@ -70,5 +70,5 @@ func TestAnIsolatedNodeSendsItsClientsToTheOthers(t *testing.T) {
 	c.eventually("it closes those connections", func() bool { return c.servers[2].Figures().Connections == 0 })
 	c.servesFrom(2, "orders")
 	c.Net.Heal()
-	c.eventually("node 2 is back", func() bool { return !c.Nodes[2].Isolated() })
+	c.eventually("node 2 is back", func() bool { return !c.Nodes[2].Watchdog.Isolated() })
 }

@@ -63,7 +63,7 @@ func TestAnOldReaderOfCommitsGetsThemInVersion3(t *testing.T) {
 	}
 
 	asUpgraded := []controller.FeatureLevel{{Name: "streams.version", Down: true}}
-	if results, err := w.o.Broker.Controller().UpdateFeatures(t.Context(), asUpgraded, false); err != nil || results[0].Err != nil {
+	if results, err := w.o.Broker.Catalog.Controller().UpdateFeatures(t.Context(), asUpgraded, false); err != nil || results[0].Err != nil {
 		t.Fatal(results, err)
 	}
 	if got := committedVersion(); got != 3 {

@@ -82,7 +82,7 @@ func TestTopicsComeIntoBeingOnlyWhereBothSidesWantIt(t *testing.T) {
 		resp := ask[*kmsg.MetadataResponse](w, c.version, req)
 		topic := resp.Topics[0]
 		switch {
-		case c.made && (topic.ErrorCode != 0 || len(topic.Partitions) != int(w.o.Broker.Settings().NumPartitions)):
+		case c.made && (topic.ErrorCode != 0 || len(topic.Partitions) != int(w.o.Broker.Catalog.Settings().NumPartitions)):
 			t.Errorf("%+v: %+v", c, topic)
 		case !c.made && topic.ErrorCode != kerr.UnknownTopicOrPartition.Code:
 			t.Errorf("%+v: %v", c, kerr.ErrorForCode(topic.ErrorCode))
@@ -122,7 +122,7 @@ func TestATopicThatWasDeletedIsGoneBeforeItComesBack(t *testing.T) {
 		t.Errorf("right after its deletion: %+v", topic)
 	}
 	topic := ask[*kmsg.MetadataResponse](w, 1, metadataRequest("orders")).Topics[0]
-	if topic.ErrorCode != 0 || len(topic.Partitions) != int(w.o.Broker.Settings().NumPartitions) {
+	if topic.ErrorCode != 0 || len(topic.Partitions) != int(w.o.Broker.Catalog.Settings().NumPartitions) {
 		t.Errorf("asked for once more: %+v", topic)
 	}
 }

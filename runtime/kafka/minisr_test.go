@@ -20,7 +20,7 @@ func TestAcksAllOfASinkReachesALeaderOnAnotherNode(t *testing.T) {
 	lead := c.leader("orders", 0)
 	from := lead%3 + 1
 	write := func(all bool) error {
-		target, err := c.Nodes[from].Target(partition.ID{Topic: "orders"})
+		target, err := c.Nodes[from].Appender.Target(partition.ID{Topic: "orders"})
 		if err != nil {
 			return err
 		}

@@ -30,7 +30,7 @@ func TestNoBatchOvertakesOneThatTheGatewayHasRefused(t *testing.T) {
 		}
 	}
 	fence := func(kind lineage.FenceKind) {
-		if err := w.o.Broker.Controller().SetFence(t.Context(), lineage.Fence{Kind: kind}); err != nil {
+		if err := w.o.Broker.Catalog.Controller().SetFence(t.Context(), lineage.Fence{Kind: kind}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -26,7 +26,7 @@ func bounded(t *testing.T, quota string, value float64, entity ...controller.Quo
 			t.Error(err)
 		}
 	})
-	results, err := b.Controller().AlterQuotas(t.Context(), []controller.QuotaAlteration{{Entity: entity, Values: map[string]*float64{quota: &value}}}, false)
+	results, err := b.Catalog.Controller().AlterQuotas(t.Context(), []controller.QuotaAlteration{{Entity: entity, Values: map[string]*float64{quota: &value}}}, false)
 	if err != nil || results[0].Err != nil {
 		t.Fatal(err, results)
 	}
@@ -105,7 +105,7 @@ func TestQuotasAreSharedByThoseTheyName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := bounded(t, "request_percentage", 50, everyClient)
 		v := 20.0
-		if _, err := w.o.Broker.Controller().AlterQuotas(t.Context(), []controller.QuotaAlteration{{
+		if _, err := w.o.Broker.Catalog.Controller().AlterQuotas(t.Context(), []controller.QuotaAlteration{{
 			Entity: []controller.QuotaEntity{{Type: "user", Default: true}}, Values: map[string]*float64{"producer_byte_rate": &v},
 		}}, false); err != nil {
 			t.Fatal(err)

@@ -50,7 +50,7 @@ func (r *redirector) keepsClients() bool {
 func (r *redirector) run() {
 	defer r.reset()
 	policy := newRedirectPolicy(time.Now())
-	for r.server.o.Broker.Isolated() {
+	for r.server.o.Broker.Watchdog.Isolated() {
 		absent, quorum := r.server.cluster.leaders.Absent(r.server.cluster.image())
 		peers := task.Map(absent, r.probe)
 		r.decide(policy.step(time.Now(), peers, quorum))
@@ -88,7 +88,7 @@ func (r *redirector) decide(redirect bool) {
 }
 
 func (r *redirector) closeUnhelped() {
-	isolated := r.server.o.Broker.Isolated()
+	isolated := r.server.o.Broker.Watchdog.Isolated()
 	var closing []*conn
 	r.mu.Lock()
 	if r.redirects && isolated {

@@ -18,7 +18,7 @@ func TestTheLastNodeKeepsItsClients(t *testing.T) {
 	client, last := c.at(1), c.servers[1]
 	c.kill(2)
 	c.kill(3)
-	c.eventually("node 1 is isolated", c.Nodes[1].Isolated)
+	c.eventually("node 1 is isolated", c.Nodes[1].Watchdog.Isolated)
 	ask := func() *kmsg.MetadataResponse {
 		return on[*kmsg.MetadataResponse](client, 12, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("orders")}}})
 	}

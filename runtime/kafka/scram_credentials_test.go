@@ -103,7 +103,7 @@ func TestQuotasOfUsersFollowKafkasPrecedence(t *testing.T) {
 		levels := [][]controller.QuotaEntity{{alice, app}, {alice, everyClient}, {alice}, {anyUser, app}, {anyUser, everyClient}, {anyUser}, {app}, {everyClient}}
 		w := bounded(t, producerRate, 1, everyClient)
 		alter := func(level int, rate *float64) {
-			results, err := w.o.Broker.Controller().AlterQuotas(t.Context(), []controller.QuotaAlteration{{Entity: levels[level], Values: map[string]*float64{producerRate: rate}}}, false)
+			results, err := w.o.Broker.Catalog.Controller().AlterQuotas(t.Context(), []controller.QuotaAlteration{{Entity: levels[level], Values: map[string]*float64{producerRate: rate}}}, false)
 			if err != nil || results[0].Err != nil {
 				t.Fatal(err, results)
 			}

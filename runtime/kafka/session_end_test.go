@@ -26,7 +26,7 @@ type usersNode struct {
 
 func startUsersNode(t *testing.T) usersNode {
 	w := startWhole(t, func(o *Options) {
-		node := sasl.Node{Users: sasl.NewUsers(o.Broker.Controller().Image), Stats: &sasl.Stats{}}
+		node := sasl.Node{Users: sasl.NewUsers(o.Broker.Catalog.Controller().Image), Stats: &sasl.Stats{}}
 		var err error
 		if o.SASL, err = node.Listener(security.Props{Listener: "OUT", Configs: map[string]string{
 			"sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512", "connection.failed.authentication.delay.ms": "1",

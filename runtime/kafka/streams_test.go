@@ -52,7 +52,7 @@ func TestInternalTopicsAreCreatedOnlyWithTheMembersACLs(t *testing.T) {
 	for _, op := range []acl.Operation{acl.Write, acl.Create} {
 		s.grant(groupACL(acl.Read), topicACL(acl.Describe), topicACL(op))
 		answer := dump(on[kmsg.Response](s.user, 1, join))
-		_, exists := s.server.o.Broker.Controller().Image().Topic(s.topic)
+		_, exists := s.server.o.Broker.Catalog.Controller().Image().Topic(s.topic)
 		if exists != (op == acl.Create) || exists == strings.Contains(answer, "allows Create on topic") {
 			t.Errorf("with %v the topic exists: %v; %s", op, exists, answer)
 		}

@@ -24,7 +24,7 @@ func TestAnUnregisteredBrokerIsGoneAndItsReplicasHaveMoved(t *testing.T) {
 	wantCode(t, "an unknown broker", unregister(7), kerr.BrokerIDNotRegistered)
 	wantCode(t, "broker 3", unregister(3), nil)
 	wantCode(t, "broker 3 again", unregister(3), kerr.BrokerIDNotRegistered)
-	orders, _ := c.Nodes[1].Controller().Image().Topic("orders")
+	orders, _ := c.Nodes[1].Catalog.Controller().Image().Topic("orders")
 	for _, p := range orders.Partitions {
 		if got := slices.Sorted(slices.Values(p.Nodes())); !slices.Equal(got, []int32{1, 2}) {
 			t.Errorf("partition %d is on %v, want [1 2]", p.Index, got)

@@ -45,7 +45,7 @@ func startWhole(t testing.TB, change ...func(*Options)) *whole {
 	n, _ := strconv.Atoi(port)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	if err := b.Register(ctx, host, int32(n)); err != nil {
+	if err := b.Registrar.RegisterListeners(ctx, host, int32(n), ""); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
@@ -72,7 +72,7 @@ func (w *whole) topic(name string, partitions int32, configs ...string) [16]byte
 	for i := 0; i < len(configs); i += 2 {
 		values[configs[i]] = &configs[i+1]
 	}
-	results, err := w.o.Broker.Controller().CreateTopics(ctx, []controller.NewTopic{{Name: name, Partitions: partitions, Factor: 1, Configs: values}}, false)
+	results, err := w.o.Broker.Catalog.Controller().CreateTopics(ctx, []controller.NewTopic{{Name: name, Partitions: partitions, Factor: 1, Configs: values}}, false)
 	if err == nil {
 		err = results[0].Err
 	}

@@ -47,7 +47,7 @@ func allowWhenAsked(t *testing.T, n *node.Node, component string, op acl.Operati
 
 func alterACLs(t *testing.T, n *node.Node, change controller.AlterACLs) {
 	t.Helper()
-	if results, err := n.Cluster.Broker().Controller().AlterACLs(soon(t), change); err != nil || results[0].Err != nil {
+	if results, err := n.Cluster.Broker().Catalog.Controller().AlterACLs(soon(t), change); err != nil || results[0].Err != nil {
 		t.Fatal(err, results)
 	}
 }
@@ -151,7 +151,7 @@ a1.channels.c2.topic = lines
 			onTwo := func(name string) controller.NewTopic {
 				return controller.NewTopic{Name: name, Partitions: -1, Factor: -1, Replicas: map[int32][]int32{0: {2}}}
 			}
-			if made, err := one.Cluster.Broker().Controller().CreateTopics(soon(t), []controller.NewTopic{onTwo("lines"), onTwo("buffer")}, false); err != nil || made[0].Err != nil {
+			if made, err := one.Cluster.Broker().Catalog.Controller().CreateTopics(soon(t), []controller.NewTopic{onTwo("lines"), onTwo("buffer")}, false); err != nil || made[0].Err != nil {
 				t.Fatal(err, made)
 			}
 			alterACLs(t, one, controller.AlterACLs{Create: agentACL(acl.Write, acl.Topic, "lines")})

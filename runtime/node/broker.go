@@ -70,7 +70,7 @@ type kafkaService struct {
 func newKafkaService(env *environment, cluster *membership, sec *nodeSecurity, outside *schema.Client) (_ *kafkaService, err error) {
 	ks := &kafkaService{env: env, cluster: cluster, security: sec, quotas: kafka.NewQuotas(), memory: kafka.NewMemory(env.Config.Memory.WithDefaults().Budget)}
 	ks.Peers = ks.newPeers()
-	ks.standbys = standby.NewStandbys(func() controller.Ref { return cluster.Broker().Controller() }, ks.Peers, env.Log)
+	ks.standbys = standby.NewStandbys(func() controller.Ref { return cluster.Broker().Catalog.Controller() }, ks.Peers, env.Log)
 	ks.schemas = newSchemaService(ks, outside)
 	ks.Tiering, err = newTiering(ks)
 	return ks, err
@@ -102,7 +102,7 @@ func (ks *kafkaService) startBroker(ctx context.Context) error {
 	ks.cluster.broker.Store(b)
 	ks.served.Store(s) // Stop must find it if the rest fails
 	if ks.cluster.meeting != nil {
-		if err := b.AwaitCluster(ctx); err != nil {
+		if err := b.Registrar.AwaitCluster(ctx); err != nil {
 			return err
 		}
 	}
@@ -111,10 +111,10 @@ func (ks *kafkaService) startBroker(ctx context.Context) error {
 	}
 	ks.cluster.caughtUp.Store(true)
 	kafka.LogLowerLimits(ks.env.Log, b.Catalog, ks.memory)
-	if err := ks.security.storeInitialUsers(ctx, b.Controller()); err != nil {
+	if err := ks.security.storeInitialUsers(ctx, b.Catalog.Controller()); err != nil {
 		return err
 	}
-	if err := ks.tokens.start(ks.env, b.Controller()); err != nil {
+	if err := ks.tokens.start(ks.env, b.Catalog.Controller()); err != nil {
 		return err
 	}
 	if ks.env.Config.Kafka.Listen != "" {
@@ -249,7 +249,7 @@ func (ks *kafkaService) listen(ctx context.Context, s *serving) (*serving, error
 		listeners[i].Listen, first = addr.String(), cmp.Or(first, addr.String())
 	}
 	self := endpointsOf(listeners)
-	if err := s.broker.RegisterListeners(ctx, self.Host, self.Port, self.Listeners); err != nil {
+	if err := s.broker.Registrar.RegisterListeners(ctx, self.Host, self.Port, self.Listeners); err != nil {
 		return nil, err
 	}
 	return &serving{
@@ -327,8 +327,8 @@ func (ks *kafkaService) kafkaStatus(withTopics bool) *admin.KafkaStatus {
 	if s == nil {
 		return nil
 	}
-	image := s.broker.Controller().Image()
-	k := &admin.KafkaStatus{Cluster: image.ClusterID, Broker: s.broker.Node(), Address: s.addr}
+	image := s.broker.Catalog.Controller().Image()
+	k := &admin.KafkaStatus{Cluster: image.ClusterID, Broker: s.broker.Catalog.Node(), Address: s.addr}
 	for _, server := range s.kafka {
 		k.Connections += server.Figures().Connections
 	}

@@ -73,8 +73,8 @@ func checkConfigs(given map[string]string) (ignored []string, _ error) {
 func (ks *kafkaService) watchConfigs(s *serving) (unwatch func()) {
 	given := ks.brokerSettings().Configs
 	listeners, _ := ks.env.Config.Kafka.Listeners() // they are open: one for each of s.kafka
-	return s.broker.Controller().Watch(func(i *controller.Image) {
-		c := brokerConfigs{i, s.broker.Node(), given}
+	return s.broker.Catalog.Controller().Watch(func(i *controller.Image) {
+		c := brokerConfigs{i, s.broker.Catalog.Node(), given}
 		on := c.text("auto.create.topics.enable") == "true"
 		for _, server := range s.servers() {
 			server.SetAutoCreate(on)

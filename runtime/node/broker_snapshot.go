@@ -10,9 +10,9 @@ import (
 
 // brokerSnapshot reads the broker for a scrape. It asks no other node, so it works without a quorum.
 func brokerSnapshot(s *serving, requests *requeststats.Recorder) *brokermetrics.Snapshot {
-	b, image := s.broker, s.broker.Controller().Image()
+	b, image := s.broker, s.broker.Catalog.Controller().Image()
 	snapshot := &brokermetrics.Snapshot{
-		Node: b.Node(), ControllerOnly: b.Settings().ControllerOnly, Controller: b.Leaders.ControllerNode(),
+		Node: b.Catalog.Node(), ControllerOnly: b.Catalog.Settings().ControllerOnly, Controller: b.Leaders.ControllerNode(),
 		UncleanElections: b.Catalog.UncleanElections(), Requests: requests.Counts(), Total: b.Catalog.TotalStats(), Connections: map[string]int{},
 		LogDirs: b.LogDirs.Describe(nil),
 	}

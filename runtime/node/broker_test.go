@@ -324,7 +324,7 @@ func TestTopicsOfATopologyAreMadeAndChangedAndNeverShrunk(t *testing.T) {
 	if plan, err := deploy("topics: {orders: {partitions: 3, configs: {retention.ms: 1000, cleanup.policy: [compact, delete]}}, plain: }"); err != nil || plan != "+2 ~0 -0 =0" {
 		t.Fatal(plan, err)
 	}
-	image := n.Cluster.Broker().Controller().Image
+	image := n.Cluster.Broker().Catalog.Controller().Image
 	orders, _ := image().Topic("orders")
 	plain, _ := image().Topic("plain")
 	if len(orders.Partitions) != 3 || orders.Configs["retention.ms"] != "1000" || orders.Configs["cleanup.policy"] != "compact,delete" || len(plain.Partitions) != 4 {

@@ -30,11 +30,11 @@ func (ca clusterAdmin) Cluster() (admin.ClusterStatus, error) {
 	if err != nil {
 		return admin.ClusterStatus{Stopping: ca.stopping()}, err
 	}
-	image := b.Controller().Image()
+	image := b.Catalog.Controller().Image()
 	s := admin.ClusterStatus{
 		ID: image.ClusterID, Asked: ca.env.Config.Name, Controller: b.Leaders.ControllerNode(), Headless: ca.cluster.headless(), Epoch: int64(image.Epoch),
 		Topics: len(image.Topics()), Partitions: image.Partitions(), Leaderless: []string{}, Behind: []string{}, Moves: []admin.Move{},
-		Failed: firstFailed(b.Problems(b.Node())), ThrottleBytesPerSecond: image.ReassignmentThrottle(),
+		Failed: firstFailed(b.Watchdog.Problems(b.Catalog.Node())), ThrottleBytesPerSecond: image.ReassignmentThrottle(),
 		Generation: image.Lineage().Current(), Fence: image.Fence(), NoLease: ca.cluster.fencedOff() != "",
 	}
 	for _, founder := range image.Founders {
@@ -54,7 +54,7 @@ func (ca clusterAdmin) Cluster() (admin.ClusterStatus, error) {
 			id := partition.ID{Topic: t.Name, Index: p.Index}
 			leader, _, inSync, ok := b.Leaders.Leadership(id)
 			switch {
-			case !ok, leader == b.Node() && awaitsTier(b, id):
+			case !ok, leader == b.Catalog.Node() && awaitsTier(b, id):
 				s.Leaderless = append(s.Leaderless, id.String())
 			case len(inSync) < len(p.Replicas):
 				leads[leader]++
@@ -63,7 +63,7 @@ func (ca clusterAdmin) Cluster() (admin.ClusterStatus, error) {
 				leads[leader]++
 			}
 			votes := func(node int32) bool { return b.Leaders.Reachable(image, node) && !b.Leaders.ReplicaOffline(id, node) }
-			if catchingUp(p.Replicas, inSync, b.Node(), ok, time.Since(ca.env.started), votes) && !awaitsDisk(b, id) {
+			if catchingUp(p.Replicas, inSync, b.Catalog.Node(), ok, time.Since(ca.env.started), votes) && !awaitsDisk(b, id) {
 				s.CatchingUp = append(s.CatchingUp, id.String())
 			}
 			switch {
@@ -96,9 +96,9 @@ func (ca clusterAdmin) Cluster() (admin.ClusterStatus, error) {
 		s.Nodes = append(s.Nodes, admin.ClusterNode{
 			Number: peer.Node, Name: ca.cluster.displayName(peer), Kafka: net.JoinHostPort(peer.Host, strconv.Itoa(int(peer.Port))), Rack: peer.Rack,
 			State: image.ShownState(peer).String(), Reached: b.Leaders.Reachable(image, peer.Node), Leaving: peer.Remove, Leaders: leads[peer.Node], Replicas: l.Replicas, Agents: l.Agents, Pinned: pinned,
-			DiskFull: fullDisk(b, peer.Node), Problems: nodeProblems(b.Problems(peer.Node)), ControllerOnly: peer.ControllerOnly, Fallback: image.IsFallback(peer),
+			DiskFull: fullDisk(b, peer.Node), Problems: nodeProblems(b.Watchdog.Problems(peer.Node)), ControllerOnly: peer.ControllerOnly, Fallback: image.IsFallback(peer),
 			UntilRestart: peer.State == controller.Draining && !peer.Remove && !image.Drained(peer.Node),
-			Warnings:     slices.Concat(b.Warnings(peer.Node), b.GroupWarnings(peer.Node)),
+			Warnings:     slices.Concat(b.Watchdog.Warnings(peer.Node), b.GroupWarnings(peer.Node)),
 		})
 	}
 	s.Stopping = ca.stopping()
@@ -118,7 +118,7 @@ func awaitsTier(b *broker.Broker, id partition.ID) bool {
 }
 
 func fullDisk(b *broker.Broker, node int32) *admin.FullDisk {
-	d, full := b.FullDisk(node)
+	d, full := b.Disks.FullDisk(node)
 	if !full {
 		return nil
 	}
@@ -148,13 +148,13 @@ func (ca clusterAdmin) Drain(ctx context.Context, d admin.DrainNode) error {
 		return err
 	}
 	if d.Node == ca.env.Config.Name {
-		d.Node = strconv.Itoa(int(b.Node())) // a standalone node registers no name
+		d.Node = strconv.Itoa(int(b.Catalog.Node())) // a standalone node registers no name
 	}
-	of, err := peer(b.Controller().Image(), d.Node)
+	of, err := peer(b.Catalog.Controller().Image(), d.Node)
 	if err != nil {
 		return err
 	}
-	return told(b.Controller().Drain(ctx, controller.Drain{Node: of.Node, Remove: d.Remove, Abandon: d.Abandon, Off: d.Off, Lasting: !d.Remove}))
+	return told(b.Catalog.Controller().Drain(ctx, controller.Drain{Node: of.Node, Remove: d.Remove, Abandon: d.Abandon, Off: d.Off, Lasting: !d.Remove}))
 }
 
 func (ca clusterAdmin) Move(ctx context.Context, moves []admin.Move) error {
@@ -166,7 +166,7 @@ func (ca clusterAdmin) Move(ctx context.Context, moves []admin.Move) error {
 	for _, m := range moves {
 		list = append(list, controller.Placement{Topic: m.Topic, Index: m.Partition, Replicas: brokerid.Map(m.To, brokerid.Node)})
 	}
-	results, err := b.Controller().MoveReplicas(ctx, list)
+	results, err := b.Catalog.Controller().MoveReplicas(ctx, list)
 	for i, r := range results {
 		if err == nil && r.Err != nil {
 			err = fmt.Errorf("move %s: %w", moves[i], r.Err)
@@ -180,8 +180,8 @@ func (ca clusterAdmin) Balance(ctx context.Context, dryRun bool) ([]admin.Move, 
 	if err != nil {
 		return nil, err
 	}
-	before := b.Controller().Image()
-	results, err := b.Controller().Balance(ctx, dryRun)
+	before := b.Catalog.Controller().Image()
+	results, err := b.Catalog.Controller().Balance(ctx, dryRun)
 	if err != nil {
 		return nil, told(err)
 	}
@@ -216,7 +216,7 @@ func (ca clusterAdmin) ScaleReplicas(ctx context.Context, s admin.ScaleReplicas)
 	if s.Replicas < 1 || s.Replicas > 1000 {
 		return fmt.Errorf("%w: %d replicas: want 1 to 1000", admin.ErrBadConfig, s.Replicas)
 	}
-	results, err := b.Controller().ScaleReplicas(ctx, []controller.ReplicaCount{{Name: s.Topic, Factor: int16(s.Replicas)}})
+	results, err := b.Catalog.Controller().ScaleReplicas(ctx, []controller.ReplicaCount{{Name: s.Topic, Factor: int16(s.Replicas)}})
 	if err == nil && len(results) > 0 {
 		err = results[0].Err
 	}
@@ -251,7 +251,7 @@ func (ca clusterAdmin) Throttle(ctx context.Context, t admin.Throttle) error {
 	if t.BytesPerSecond != 0 {
 		op.Op, op.Value = controller.Set, new(strconv.FormatInt(t.BytesPerSecond, 10))
 	}
-	results, err := b.Controller().AlterConfigs(ctx, []controller.Alteration{{Resource: allBrokers, Ops: []controller.ConfigOp{op}}}, false)
+	results, err := b.Catalog.Controller().AlterConfigs(ctx, []controller.Alteration{{Resource: allBrokers, Ops: []controller.ConfigOp{op}}}, false)
 	if err == nil {
 		err = results[0].Err
 	}

@@ -134,7 +134,7 @@ func (p *controllerPort) startServer(ks *kafkaService) (err error) {
 	if p.healthChecks {
 		o.Role = kafka.QuorumRole
 		o.Controllers = func(node int32) string { // the others may be on other machines
-			if node != b.Node() {
+			if node != b.Catalog.Node() {
 				return ""
 			}
 			return p.urlOf(node)
@@ -148,11 +148,11 @@ func (p *controllerPort) startServer(ks *kafkaService) (err error) {
 	}
 	given := ks.brokerSettings().Configs
 	limits := func(i *controller.Image) kafka.Connecting {
-		return brokerConfigs{i, b.Node(), given}.connecting(p.listener.Name)
+		return brokerConfigs{i, b.Catalog.Node(), given}.connecting(p.listener.Name)
 	}
-	o.Limits.Connecting = limits(b.Controller().Image())
+	o.Limits.Connecting = limits(b.Catalog.Controller().Image())
 	server := kafka.New(o)
-	p.onStop(b.Controller().Watch(func(i *controller.Image) { server.SetConnecting(limits(i)) }))
+	p.onStop(b.Catalog.Controller().Watch(func(i *controller.Image) { server.SetConnecting(limits(i)) }))
 	p.server.Store(server)
 	return nil
 }
@@ -218,7 +218,7 @@ func (p *controllerPort) awaitService(ctx context.Context) (why string) {
 		switch {
 		case p.server.Load() == nil:
 			why = "this controller is starting; ask another one, or start a majority of them if it waits for that"
-		case p.cluster.Broker().Isolated():
+		case p.cluster.Broker().Watchdog.Isolated():
 			why = "this controller reaches no majority; ask another one, or start a majority of them"
 		default:
 			return ""

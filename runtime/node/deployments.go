@@ -45,7 +45,7 @@ func (h *agentHost) Registry() deploy.Registry {
 // Supervise puts the deploy reconciler into the node's tree.
 func (d deployments) Supervise(s *supervise.Service) error { return s.Start(d.env.tree, nil) }
 
-func (d deployments) control() controller.Ref { return d.cluster.Broker().Controller() }
+func (d deployments) control() controller.Ref { return d.cluster.Broker().Catalog.Controller() }
 
 func (d deployments) Plan(old, t *topologies.Topology) (topologies.Plan, error) {
 	if err := d.cluster.fenceError(); err != nil {
@@ -164,7 +164,7 @@ func (d deployments) ScaleSink(ctx context.Context, agent, sink string, instance
 func (d deployments) Shares() []deploy.Share {
 	leased := d.cluster.leased() // before the image: a lease says that the image is new enough
 	image := d.control().Image()
-	self := d.cluster.Broker().Node()
+	self := d.cluster.Broker().Catalog.Node()
 	var ending []controller.Assignment // they leave when they hold nothing any more
 	if here, _ := image.Broker(self); here.Remove {
 		ending = image.Pinned(self)
@@ -371,7 +371,7 @@ func while(ctx context.Context, log *slog.Logger, so func() bool) (context.Conte
 }
 
 func (d deployments) Released(ctx context.Context, s deploy.Share) error {
-	self := d.cluster.Broker().Node()
+	self := d.cluster.Broker().Catalog.Node()
 	for _, a := range d.control().Image().Assignments() {
 		if a.Topology != s.Name || a.Waits != self && a.Node != self {
 			continue

@@ -77,8 +77,8 @@ func (s *serving) peerAt(address string) (node int32, ok bool) {
 	if strings.EqualFold(address, s.advertised) {
 		return 0, false
 	}
-	for _, b := range s.broker.Controller().Image().Brokers {
-		if b.Node != s.broker.Node() && advertises(b, address) && (b.Up() || !s.reachedAt(address)) {
+	for _, b := range s.broker.Catalog.Controller().Image().Brokers {
+		if b.Node != s.broker.Catalog.Node() && advertises(b, address) && (b.Up() || !s.reachedAt(address)) {
 			return b.Node, true
 		}
 	}
@@ -102,7 +102,7 @@ func (t *topics) Here(servers string) bool {
 
 func (t *topics) ofCluster(server string) bool {
 	s := t.kafka.served.Load()
-	return s != nil && (s.reachedAt(server) || slices.ContainsFunc(s.broker.Controller().Image().Brokers, func(b controller.Broker) bool {
+	return s != nil && (s.reachedAt(server) || slices.ContainsFunc(s.broker.Catalog.Controller().Image().Brokers, func(b controller.Broker) bool {
 		return advertises(b, server)
 	}))
 }
@@ -191,7 +191,7 @@ func (t *topics) checkWrite(id inprocess.Identity, name string, declared bool) e
 	if missing := t.missing(id, acl.Write, name); missing != nil {
 		return *missing
 	}
-	if _, exists := t.cluster.Broker().Controller().Image().Topic(name); exists || declared {
+	if _, exists := t.cluster.Broker().Catalog.Controller().Image().Topic(name); exists || declared {
 		return nil
 	}
 	if !t.kafka.autoCreate.Load() {
@@ -212,7 +212,7 @@ func (t *topics) topic(ctx context.Context, id inprocess.Identity, name string) 
 	if err := t.authorize(id, acl.Write, name); err != nil {
 		return producer.Topic{}, err
 	}
-	control := t.cluster.Broker().Controller()
+	control := t.cluster.Broker().Catalog.Controller()
 	is, ok := control.Image().Topic(name)
 	if !ok {
 		if err := t.make(ctx, id, name); err != nil {
@@ -240,14 +240,14 @@ func (t *topics) make(ctx context.Context, id inprocess.Identity, name string) e
 		Request: "Produce", Resource: acl.Resource{Type: acl.Topic, Name: name}.String(), Detail: "created automatically",
 	}
 	t.security.audit.Record(created.AsIntent())
-	partitions := t.cluster.Broker().Controller().Image().Shared("num.partitions", t.kafka.env.Config.Kafka.NumPartitions)
-	results, err := t.cluster.Broker().Controller().CreateTopics(ctx, []controller.NewTopic{
+	partitions := t.cluster.Broker().Catalog.Controller().Image().Shared("num.partitions", t.kafka.env.Config.Kafka.NumPartitions)
+	results, err := t.cluster.Broker().Catalog.Controller().CreateTopics(ctx, []controller.NewTopic{
 		{Name: name, Partitions: int32(partitions), Factor: -1},
 	}, false)
 	if err != nil {
 		return err
 	}
-	if _, there := t.cluster.Broker().Controller().Image().Topic(name); results[0].Err != nil && !there {
+	if _, there := t.cluster.Broker().Catalog.Controller().Image().Topic(name); results[0].Err != nil && !there {
 		return results[0].Err
 	}
 	if results[0].Err == nil {
@@ -257,7 +257,7 @@ func (t *topics) make(ctx context.Context, id inprocess.Identity, name string) e
 }
 
 func (t *topics) Target(id partition.ID) (producer.Target, error) {
-	return t.cluster.Broker().Target(id)
+	return t.cluster.Broker().Appender.Target(id)
 }
 
 // SpawnProducer starts the producer actor of a sink.
@@ -271,8 +271,8 @@ func (t *topics) Feeder(ctx context.Context) (int64, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	// Another cluster may have given out the ids of a block from before this generation.
-	if t.left == 0 || t.next < t.cluster.Broker().Controller().Image().Lineage().Current().Micros() {
-		first, n, err := t.cluster.Broker().Controller().AllocateProducerIDs(ctx)
+	if t.left == 0 || t.next < t.cluster.Broker().Catalog.Controller().Image().Lineage().Current().Micros() {
+		first, n, err := t.cluster.Broker().Catalog.Controller().AllocateProducerIDs(ctx)
 		if err != nil {
 			return 0, err
 		}

@@ -33,7 +33,7 @@ func TestAgentsReachANodeThatAdvertisesTheSamePortOnLoopback(t *testing.T) {
 			defer stop(t, two)
 			defer stop(t, one)
 			lines := controller.NewTopic{Name: "lines", Partitions: -1, Factor: -1, Replicas: map[int32][]int32{0: {2}}}
-			if made, err := one.Cluster.Broker().Controller().CreateTopics(soon(t), []controller.NewTopic{lines}, false); err != nil || made[0].Err != nil {
+			if made, err := one.Cluster.Broker().Catalog.Controller().CreateTopics(soon(t), []controller.NewTopic{lines}, false); err != nil || made[0].Err != nil {
 				t.Fatal(err, made)
 			}
 			dir := place(t)

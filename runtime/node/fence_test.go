@@ -55,7 +55,7 @@ func TestAFenceStopsClientsAndTopologiesUntilItIsLifted(t *testing.T) {
 	n := withOrders(t, t.TempDir())
 	defer stop(t, n)
 	fence := func(kind lineage.FenceKind) {
-		noError(t, n.Cluster.Broker().Controller().SetFence(soon(t), lineage.Fence{Kind: kind, Why: "west is ahead"}))
+		noError(t, n.Cluster.Broker().Catalog.Controller().SetFence(soon(t), lineage.Fence{Kind: kind, Why: "west is ahead"}))
 	}
 	local := topology(t, tailToFile(place(t), "file"))
 	_, err := n.Agents.Deploy(soon(t), local)
@@ -76,7 +76,7 @@ func TestAFenceStopsClientsAndTopologiesUntilItIsLifted(t *testing.T) {
 	defer own.Close()
 	noError(t, produceOrder(t, own))
 	outside := client(t, n).SeedBrokers()[0]
-	orders, _ := n.Cluster.Broker().Controller().Image().Topic("orders")
+	orders, _ := n.Cluster.Broker().Catalog.Controller().Image().Topic("orders")
 	fetch := kmsg.NewPtrFetchRequest()
 	fetch.Topics = []kmsg.FetchRequestTopic{{Topic: "orders", TopicID: orders.ID, Partitions: []kmsg.FetchRequestTopicPartition{{FetchOffset: 1000, CurrentLeaderEpoch: -1}}}}
 	fetched, err := fetch.RequestWith(soon(t), outside)
@@ -104,7 +104,7 @@ func TestARestoreBeginsOneGeneration(t *testing.T) {
 	noError(t, err)
 	for range 2 {
 		n := withKafka(t, dir)
-		image := n.Cluster.Broker().Controller().Image()
+		image := n.Cluster.Broker().Catalog.Controller().Image()
 		if g := image.Lineage().Current(); g.Number != 2 || !g.Branch.Equal(summary.Taken) || image.Fence().Kind != lineage.Rehearsal {
 			t.Errorf("%v, branched at %v, with fence %q; want a rehearsal in generation 2 from %v", g, g.Branch, image.Fence().Kind, summary.Taken)
 		}

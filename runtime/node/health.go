@@ -16,7 +16,7 @@ import (
 func (r *reporter) monitorHealth() (stop func()) {
 	report := func(found []supervise.Problem) {
 		if b := r.cluster.Broker(); b != nil {
-			b.ReportActors(found)
+			b.Watchdog.ReportActors(found)
 		}
 	}
 	return startLoop(r.env.Log, "health monitor", func(done <-chan struct{}) { r.env.tree.Monitor(done, report) })
@@ -25,7 +25,7 @@ func (r *reporter) monitorHealth() (stop func()) {
 // problems are what is wrong with this node.
 func (r *reporter) problems() []broker.Problem {
 	if b := r.cluster.Broker(); b != nil {
-		return b.Problems(b.Node())
+		return b.Watchdog.Problems(b.Catalog.Node())
 	}
 	return append(broker.ActorProblems(r.env.tree.Problems()), broker.StoreProblems(r.env.store)...)
 }
@@ -49,7 +49,7 @@ func nodeProblems(problems []broker.Problem) (list []admin.NodeProblem) {
 // diskWarnings names the data disks that are full.
 func (r *reporter) diskWarnings() []admin.Reason {
 	if b := r.cluster.Broker(); b != nil {
-		return reasonsOf("node", agent.Running, b.Warnings(b.Node()))
+		return reasonsOf("node", agent.Running, b.Watchdog.Warnings(b.Catalog.Node()))
 	}
 	return nil
 }
@@ -68,10 +68,10 @@ func groupWarnings(kafka *admin.KafkaStatus) (reasons []admin.Reason) {
 // drainWarnings reminds of an operator's drain of this node.
 func (r *reporter) drainWarnings() []admin.Reason {
 	b, image := r.cluster.Broker(), r.cluster.metadata()
-	if b == nil || image == nil || !image.Drained(b.Node()) {
+	if b == nil || image == nil || !image.Drained(b.Catalog.Node()) {
 		return nil
 	}
-	me, _ := image.Broker(b.Node())
+	me, _ := image.Broker(b.Catalog.Node())
 	self := admin.ClusterNode{Name: r.env.Config.Name, Fallback: image.IsFallback(me)}
 	return []admin.Reason{{Part: "node", State: agent.Running, Reason: self.DrainWarning()}}
 }

@@ -66,7 +66,7 @@ func TestASinkKnowsItsClusterByItsOtherNodes(t *testing.T) {
 		t.Fatal(err)
 	}
 	other := controller.Broker{Node: 2, Name: "n2", Host: "n2.invalid", Port: 9092}
-	if _, err := n.Cluster.Broker().Controller().RegisterBroker(soon(t), other); err != nil {
+	if _, err := n.Cluster.Broker().Catalog.Controller().RegisterBroker(soon(t), other); err != nil {
 		t.Fatal(err)
 	}
 	deploy(t, n, fmt.Sprintf(`

@@ -55,9 +55,9 @@ func (ks *kafkaService) dialAs(address string, id inprocess.Identity) (net.Conn,
 	if s == nil {
 		return nil, errors.New("the broker is still starting")
 	}
-	brokers := s.broker.Controller().Image().Brokers
+	brokers := s.broker.Catalog.Controller().Image().Brokers
 	at := slices.IndexFunc(brokers, func(b controller.Broker) bool { return advertises(b, address) })
-	if address == kafka.InsideAddr || at >= 0 && brokers[at].Node == s.broker.Node() {
+	if address == kafka.InsideAddr || at >= 0 && brokers[at].Node == s.broker.Catalog.Node() {
 		if conn := identified(s.inside.Connect(), id); conn != nil {
 			return conn, nil
 		}

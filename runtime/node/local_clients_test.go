@@ -18,7 +18,7 @@ func TestALocalClientDoesNotWaitForANodeThatIsDown(t *testing.T) {
 	two := withKafka(t, t.TempDir(), func(c *config.Node) {
 		c.Name, c.Cluster = "n2", config.Cluster{Listen: "127.0.0.1:0", Routes: []string{"nats://" + one.Cluster.ClusterAddr()}}
 	})
-	advertised := two.Cluster.Broker().Controller().Image().Brokers[1]
+	advertised := two.Cluster.Broker().Catalog.Controller().Image().Brokers[1]
 	dial := func() error {
 		conn, err := one.Kafka.LocalClients().Dial(net.JoinHostPort(advertised.Host, fmt.Sprint(advertised.Port)), inprocess.Identity{Node: true})
 		if err != nil {

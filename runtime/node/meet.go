@@ -116,7 +116,7 @@ func (m *membership) registeredIncarnation(node int32) uint64 {
 	if b == nil {
 		return 0
 	}
-	member, _ := b.Controller().Image().Broker(node)
+	member, _ := b.Catalog.Controller().Image().Broker(node)
 	return member.Incarnation
 }
 
@@ -241,9 +241,9 @@ func (m *membership) saveAddresses(nodes map[int32]string) {
 // removed reports whether node is not a member. Only current metadata can tell.
 func (m *membership) removed(node int32) bool {
 	b := m.Broker()
-	if b == nil || !b.Controller().Leased() {
+	if b == nil || !b.Catalog.Controller().Leased() {
 		return false
 	}
-	member, known := b.Controller().Image().Broker(node)
+	member, known := b.Catalog.Controller().Image().Broker(node)
 	return !known || member.State == controller.Gone
 }

@@ -45,16 +45,16 @@ func (m *membership) Metadata(ctx context.Context) (*controller.Image, error) {
 	if b == nil {
 		return nil, admin.ErrStarting
 	}
-	if err := b.Controller().CatchUp(ctx); err != nil {
+	if err := b.Catalog.Controller().CatchUp(ctx); err != nil {
 		return nil, err
 	}
-	return b.Controller().Image(), nil
+	return b.Catalog.Controller().Image(), nil
 }
 
 // ClusterID is the id of the cluster that the node is in; "" without a broker.
 func (m *membership) ClusterID() string {
 	if b := m.Broker(); b != nil {
-		return b.Controller().Image().ClusterID
+		return b.Catalog.Controller().Image().ClusterID
 	}
 	return ""
 }
@@ -62,7 +62,7 @@ func (m *membership) ClusterID() string {
 // metadata returns the cluster's metadata, or nil while the node has no broker.
 func (m *membership) metadata() *controller.Image {
 	if b := m.Broker(); b != nil {
-		return b.Controller().Image()
+		return b.Catalog.Controller().Image()
 	}
 	return nil
 }
@@ -122,8 +122,8 @@ func (m *membership) waitsForNodes() string {
 	if gated := m.gated.Load(); gated != nil {
 		return *gated
 	}
-	if b := m.Broker(); b != nil && b.CopyWaits() != "" {
-		return b.CopyWaits()
+	if b := m.Broker(); b != nil && b.Registrar.CopyWaits() != "" {
+		return b.Registrar.CopyWaits()
 	}
 	if err := m.refusal.Load(); err != nil && *err != nil {
 		return fmt.Sprintf("cannot register with the controller: %v", *err)
@@ -170,13 +170,13 @@ func (m *membership) controllerOverdue() bool {
 // "" where it does not, or somebody does.
 func (m *membership) headless() string {
 	b := m.Broker()
-	if b == nil || m.meeting == nil || !m.controllerOverdue() || b.Controller().Leased() {
+	if b == nil || m.meeting == nil || !m.controllerOverdue() || b.Catalog.Controller().Leased() {
 		return ""
 	}
-	if here, _ := b.Controller().Image().Broker(b.Node()); !here.Up() {
+	if here, _ := b.Catalog.Controller().Image().Broker(b.Catalog.Node()); !here.Up() {
 		return "" // it is this node that the others do without
 	}
-	return b.Obstacle()
+	return b.Registrar.Obstacle()
 }
 
 // fencedOff says why the cluster does not count on this node now; "" when it does.
@@ -188,11 +188,11 @@ func (m *membership) fencedOff() string {
 	if err := m.meeting.transport.Unreachable(); err != nil {
 		return err.Error()
 	}
-	here, _ := b.Controller().Image().Broker(b.Node())
+	here, _ := b.Catalog.Controller().Image().Broker(b.Catalog.Node())
 	switch {
 	case here.State == controller.Fenced:
 		return "the cluster has fenced this node: the controller gets no heartbeat from it"
-	case here.Up() && (b.Isolated() || !b.Controller().Leased()): // cut off, it is not told that it is fenced
+	case here.Up() && (b.Watchdog.Isolated() || !b.Catalog.Controller().Leased()): // cut off, it is not told that it is fenced
 		return cmp.Or(m.headless(), "no controller answers this node: other nodes may take over its partitions and agents")
 	}
 	return ""
@@ -207,7 +207,9 @@ func (m *membership) withOthers() *broker.Broker {
 }
 
 // leased says whether this node may run what others could run in its place.
-func (m *membership) leased() bool { return m.meeting == nil || m.Broker().Controller().Leased() }
+func (m *membership) leased() bool {
+	return m.meeting == nil || m.Broker().Catalog.Controller().Leased()
+}
 
 // members are the nodes in the metadata, and this one even before it has registered.
 func (m *membership) members() []peerhttp.Member {
@@ -219,7 +221,7 @@ func (m *membership) members() []peerhttp.Member {
 	var list []peerhttp.Member
 	registered := false
 	later := m.meeting.transport.OutOfBand().Peers() // that channel came with the second release
-	image := b.Controller().Image()
+	image := b.Catalog.Controller().Image()
 	for _, member := range image.Brokers {
 		switch {
 		case member.Node == self.ID:
@@ -242,7 +244,7 @@ func (m *membership) removedButRunning() (list []peerhttp.Member) {
 	if b == nil || m.meeting == nil {
 		return nil
 	}
-	image := b.Controller().Image()
+	image := b.Catalog.Controller().Image()
 	for _, p := range m.meeting.transport.Peers() {
 		if member, known := image.Broker(p.Node); known && member.State == controller.Gone && p.Up {
 			list = append(list, peerhttp.Member{ID: member.Node, Name: nameOf(member), Up: true})

@@ -188,6 +188,6 @@ func runsBroker(c config.Node) bool { return c.Kafka.Listen != "" || c.Kafka.Alw
 func (m *membership) recordOwner() {
 	if b := m.Broker(); b != nil && m.waiting.Load() == nil {
 		c := m.env.Config
-		owner{Name: c.Name, ID: b.Node(), Standalone: !c.Cluster.On()}.in(b.Controller().Image()).save(c.Dir, false, m.env.Log)
+		owner{Name: c.Name, ID: b.Catalog.Node(), Standalone: !c.Cluster.On()}.in(b.Catalog.Controller().Image()).save(c.Dir, false, m.env.Log)
 	}
 }

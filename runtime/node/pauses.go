@@ -27,18 +27,18 @@ func (s sharedPauses) instances(agent string) []controller.Assignment {
 	if b == nil || s.cluster.meeting == nil {
 		return nil
 	}
-	image := b.Controller().Image()
+	image := b.Catalog.Controller().Image()
 	if d, ok := image.Deployment(s.topology); !ok || stays(d.Agents, agent) {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(image.Assignments()), func(a controller.Assignment) bool {
-		return a.Agent != agent || a.Node != b.Node() && a.Waits != b.Node()
+		return a.Agent != agent || a.Node != b.Catalog.Node() && a.Waits != b.Catalog.Node()
 	})
 }
 
 func (s sharedPauses) Load(agent string) []byte {
 	for _, a := range s.instances(agent) {
-		if value := s.cluster.Broker().Controller().Image().Pauses(a); value != "" {
+		if value := s.cluster.Broker().Catalog.Controller().Image().Pauses(a); value != "" {
 			return []byte(value)
 		}
 	}
@@ -56,7 +56,7 @@ func (s sharedPauses) Save(agent string, value []byte) error {
 	ctx, stop := while(ctx, s.cluster.env.Log, s.cluster.leased)
 	defer stop()
 	for _, a := range instances {
-		err := s.cluster.Broker().Controller().SetPauses(ctx, a, string(value))
+		err := s.cluster.Broker().Catalog.Controller().SetPauses(ctx, a, string(value))
 		if errors.Is(err, kerr.InvalidRequest) {
 			s.cluster.env.Log.Warn("the controller runs an older release: this pause or resume holds only on this node", "agent", agent)
 		} else if err != nil {

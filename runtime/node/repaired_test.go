@@ -165,7 +165,7 @@ func TestATopicKeepsItsRecordsWhenARepairLosesAMetadataChange(t *testing.T) {
 			for _, want := range []string{c.retention, "86400003"} { // the second start keeps what the operator has set
 				n = withKafka(t, dir)
 				noError(t, client(t, n, kgo.ConsumeRegex(), kgo.ConsumeTopics("^(orders|recovered-)")).PollRecords(soon(t), 1).Err())
-				topic, _ := n.Cluster.Broker().Controller().Image().TopicByID(controller.TopicID(created.ID))
+				topic, _ := n.Cluster.Broker().Catalog.Controller().Image().TopicByID(controller.TopicID(created.ID))
 				if got := topic.Configs["retention.ms"]; got != want {
 					t.Errorf("%s has retention.ms=%s, want %s", topic.Name, got, want)
 				}
@@ -199,7 +199,7 @@ func TestAnOldCopyOfTheMetadataDeletesNoRecords(t *testing.T) {
 	n = withKafka(t, dir)
 	defer stop(t, n)
 	noError(t, produceOrder(t, client(t, n)))
-	image := n.Cluster.Broker().Controller().Image()
+	image := n.Cluster.Broker().Catalog.Controller().Image()
 	orders, _ := image.Topic("orders")
 	if _, known := image.Topic("later"); !known || orders.Configs["retention.ms"] != "-1" {
 		t.Errorf("the topic that is newer than the copy is known: %t; orders has %v, want no retention", known, orders.Configs)

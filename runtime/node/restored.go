@@ -73,7 +73,7 @@ func (ks *kafkaService) checkTransactions(ctx context.Context) error {
 // heldPartitions are the partitions that stay offline after a restore.
 func (m *membership) heldPartitions() []admin.Reason {
 	if b := m.Broker(); b != nil {
-		return reasonsOf("store", agent.Backoff, b.HeldPartitions())
+		return reasonsOf("store", agent.Backoff, b.HeldLogs.HeldPartitions())
 	}
 	return nil
 }

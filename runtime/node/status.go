@@ -118,7 +118,7 @@ func (ks *kafkaService) accessWarnings() (warnings []admin.Reason) {
 	warn := func(format string, args ...any) {
 		warnings = append(warnings, admin.Reason{Part: "node", State: agent.Running, Reason: fmt.Sprintf(format, args...)})
 	}
-	if me, _ := image.Broker(s.broker.Node()); !me.ControllerOnly && !image.Stores(me) && slices.Contains(image.Founders, me.Node) {
+	if me, _ := image.Broker(s.broker.Catalog.Node()); !me.ControllerOnly && !image.Stores(me) && slices.Contains(image.Founders, me.Node) {
 		warn("this node has no Kafka listener and gets no new replicas, so new topics have %d by default; start it with --kafka", image.UsualFactor())
 	}
 	if s.addr != "" && ks.security.Authorizer == nil && image.ACLs().Len() > 0 {

@@ -68,8 +68,8 @@ func (m *membership) handOver(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, handOverMax)
 	defer cancel()
-	defer context.AfterFunc(b.WhileConnected(), cancel)() // without a majority nobody is elected
-	if left, err := b.HandOver(ctx); err != nil {
+	defer context.AfterFunc(b.Watchdog.WhileConnected(), cancel)() // without a majority nobody is elected
+	if left, err := b.Handover.HandOver(ctx); err != nil {
 		m.env.Log.Warn("could not transfer all leadership before stopping", "partitions", left, "err", err)
 	}
 }
@@ -83,8 +83,8 @@ func (m *membership) release(ctx context.Context, running *sync.Map) {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(b.WhileConnected(), cancel)()
-	err := b.Release(ctx, func(agent string) bool {
+	defer context.AfterFunc(b.Watchdog.WhileConnected(), cancel)()
+	err := b.Handover.Release(ctx, func(agent string) bool {
 		_, runs := running.Load(agent)
 		return runs
 	})

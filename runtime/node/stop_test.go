@@ -35,7 +35,7 @@ var orders = partition.ID{Topic: "orders"}
 func second(t *testing.T, one *node.Node) *node.Node {
 	t.Helper()
 	two := member(t, "n2", t.TempDir(), "nats://"+one.Cluster.ClusterAddr())
-	made, err := one.Cluster.Broker().Controller().CreateTopics(soon(t), []controller.NewTopic{{Name: orders.Topic, Partitions: -1, Factor: -1, Replicas: map[int32][]int32{0: {1, 2}}}}, false)
+	made, err := one.Cluster.Broker().Catalog.Controller().CreateTopics(soon(t), []controller.NewTopic{{Name: orders.Topic, Partitions: -1, Factor: -1, Replicas: map[int32][]int32{0: {1, 2}}}}, false)
 	if err != nil || made[0].Err != nil {
 		t.Fatal(err, made)
 	}
@@ -53,7 +53,7 @@ func TestOthersTakeOverWhileASinkOfAStoppingNodeCannotDeliver(t *testing.T) {
 	appendLines(t, filepath.Join(dir, "in", "app.log"), 0, 100)
 	one := member(t, "n1", filepath.Join(dir, "data"))
 	shop := controller.Deployment{Name: "shop", Text: "x", Agents: []controller.Agent{{Name: "a1"}, {Name: "a2"}}}
-	if _, err := one.Cluster.Broker().Controller().Deploy(soon(t), shop); err != nil { // to the only node
+	if _, err := one.Cluster.Broker().Catalog.Controller().Deploy(soon(t), shop); err != nil { // to the only node
 		t.Fatal(err)
 	}
 	stuck := strings.ReplaceAll(tailToFile(dir, "memory"), dir+"/out", dir+"/nowhere")
@@ -71,7 +71,7 @@ func TestOthersTakeOverWhileASinkOfAStoppingNodeCannotDeliver(t *testing.T) {
 	})
 	waits := func(n *node.Node) string { // for the first node, as n knows
 		var agents []string
-		for _, a := range n.Cluster.Broker().Controller().Image().Assignments() {
+		for _, a := range n.Cluster.Broker().Catalog.Controller().Image().Assignments() {
 			if a.Node != 2 || a.Waits != 0 {
 				agents = append(agents, a.Agent)
 			}

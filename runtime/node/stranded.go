@@ -21,7 +21,7 @@ func (h *agentHost) stranded(running []agent.Status) (found []string) {
 	if b == nil || image == nil {
 		return nil
 	}
-	pinned := image.Pinned(b.Node())
+	pinned := image.Pinned(b.Catalog.Node())
 	// A removal waits for these, even before they have started.
 	awaited := func(name string) bool {
 		return slices.ContainsFunc(pinned, func(a controller.Assignment) bool { return a.Agent == name })

@@ -74,7 +74,7 @@ func (h *agentHost) followFence() (stop func()) {
 		return nil
 	}
 	changed := make(chan struct{}, 1)
-	unwatch := b.Controller().Watch(func(*controller.Image) { task.Notify(changed) })
+	unwatch := b.Catalog.Controller().Watch(func(*controller.Image) { task.Notify(changed) })
 	ctx, cancel := context.WithCancel(context.Background())
 	task.Keep(ctx.Done(), task.Logged(h.env.Log, "fence watcher"), func() {
 		for ctx.Err() == nil {

@@ -39,7 +39,7 @@ func (h *agentHost) plan(ctx context.Context, old, t *topologies.Topology) (topo
 	if h.cluster.Broker() == nil {
 		return topologies.Plan{}, fmt.Errorf("%w: topology %s has topics, and this node has no broker; start it with --kafka", admin.ErrBadConfig, t.Name)
 	}
-	image := h.cluster.Broker().Controller().Image()
+	image := h.cluster.Broker().Catalog.Controller().Image()
 	for i := range p.Changes {
 		c := &p.Changes[i]
 		wanted, ok := t.Topic(c.Name)
@@ -141,7 +141,7 @@ func makeTopics(ctx context.Context, b *broker.Broker, old, t *topologies.Topolo
 	if len(t.Topics) == 0 {
 		return nil
 	}
-	control := b.Controller()
+	control := b.Catalog.Controller()
 	image := control.Image()
 	var fresh []controller.NewTopic
 	var grown []controller.MorePartitions

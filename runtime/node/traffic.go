@@ -20,7 +20,7 @@ func (r *reporter) Traffic(ctx context.Context) (t nodestats.Traffic) {
 		if r.security.Authorizer != nil {
 			t.Denials = new(r.kafka.agentAccess.denials.Count())
 		}
-		t.Compaction = new(s.broker.CompactionStats())
+		t.Compaction = new(s.broker.Placement.CompactionStats())
 		t.Shares = s.broker.Coordination.Share().ArchiveStats()
 		now := time.Now()
 		for _, l := range s.broker.LagReader.Lags(ctx) {
@@ -69,12 +69,12 @@ func (m *membership) peerTraffic(figures []transport.PeerFigures) (all []nodesta
 	if b == nil {
 		return nil
 	}
-	heard, throttled := map[int32]transport.PeerFigures{}, b.ThrottledBytes()
+	heard, throttled := map[int32]transport.PeerFigures{}, b.Placement.ThrottledBytes()
 	for _, p := range figures {
 		heard[p.Node] = p
 	}
-	for _, member := range b.Controller().Image().Brokers {
-		if member.Node == b.Node() || member.State == controller.Gone {
+	for _, member := range b.Catalog.Controller().Image().Brokers {
+		if member.Node == b.Catalog.Node() || member.State == controller.Gone {
 			continue
 		}
 		p := heard[member.Node]

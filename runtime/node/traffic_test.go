@@ -16,7 +16,7 @@ func TestThePeersOfANodeAreTheOtherMembersOfItsCluster(t *testing.T) {
 	defer stop(t, one)
 	two := member(t, "n2", t.TempDir(), "nats://"+one.Cluster.ClusterAddr())
 	defer stop(t, two)
-	control := one.Cluster.Broker().Controller()
+	control := one.Cluster.Broker().Catalog.Controller()
 	if _, err := control.RegisterBroker(soon(t), controller.Broker{Node: 3, Name: "n3", Listeners: controller.NoListeners}); err != nil {
 		t.Fatal(err)
 	}

@@ -124,7 +124,7 @@ func createTopics(ctx context.Context, d *daemon.Daemon, topics []controller.New
 	b := d.Node().Cluster.Broker()
 	_, _ = b.Coordination.Group("") // asking creates the topic
 	_, _ = b.Coordination.Txn("")
-	err := controller.FirstError(b.Controller().CreateTopics(ctx, topics, false))
+	err := controller.FirstError(b.Catalog.Controller().CreateTopics(ctx, topics, false))
 	return errors.Join(err, b.Coordination.AwaitGroups(ctx), b.Coordination.AwaitTxns(ctx))
 }
 
@@ -132,7 +132,7 @@ func createTopics(ctx context.Context, d *daemon.Daemon, topics []controller.New
 func (c *Cluster) settle(ctx context.Context) error {
 	for _, d := range c.running() {
 		if err := backoff.Retry(ctx, backoff.Every(pollEvery).Forever(), func() error { return c.lag(ctx, d) }); err != nil {
-			return fmt.Errorf("wait for broker %d: %w", d.Node().Cluster.Broker().Node(), err)
+			return fmt.Errorf("wait for broker %d: %w", d.Node().Cluster.Broker().Catalog.Node(), err)
 		}
 	}
 	return nil

@@ -86,7 +86,7 @@ func startCluster(t testing.TB, dataDisks bool, racks []string) *Cluster {
 	ctx, cancel := context.WithTimeout(context.Background(), startMax)
 	defer cancel()
 	for n, is := range c.Nodes {
-		if err := is.AwaitCluster(ctx); err != nil {
+		if err := is.Registrar.AwaitCluster(ctx); err != nil {
 			t.Fatalf("node %d: %v", n, err)
 		}
 	}
@@ -116,7 +116,7 @@ func (c *Cluster) Add(n int32, rack string) *Node {
 	c.Start(n)
 	ctx, cancel := context.WithTimeout(context.Background(), startMax)
 	defer cancel()
-	if err := c.Nodes[n].AwaitCluster(ctx); err != nil {
+	if err := c.Nodes[n].Registrar.AwaitCluster(ctx); err != nil {
 		c.t.Fatalf("node %d: %v", n, err)
 	}
 	return c.Nodes[n]
@@ -185,7 +185,7 @@ func (c *Cluster) Start(n int32) {
 	}
 	is.up = true
 	for deaf.Load() && ctx.Err() == nil {
-		deaf.Store(len(is.Controller().Image().Topics()) == 0)
+		deaf.Store(len(is.Catalog.Controller().Image().Topics()) == 0)
 		<-time.After(time.Millisecond)
 	}
 }

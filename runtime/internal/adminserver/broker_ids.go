@@ -13,8 +13,8 @@ func (o *Options) showBrokerIDs(v any) any {
 	if b == nil {
 		return v
 	}
-	image := b.Controller().Image()
-	if zero, _ := image.Broker(brokerid.Zero); !zero.Zero && b.Node() != brokerid.Zero {
+	image := b.Catalog.Controller().Image()
+	if zero, _ := image.Broker(brokerid.Zero); !zero.Zero && b.Catalog.Node() != brokerid.Zero {
 		return v
 	}
 	return brokerid.InFields(v, image.BrokerID)

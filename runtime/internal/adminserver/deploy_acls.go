@@ -79,7 +79,7 @@ func editedTopics(p topologies.Plan) (names []string) {
 // image is the node's metadata, which is empty until its broker has started.
 func (s *Server) image() *controller.Image {
 	if b := s.o.Broker(); b != nil {
-		return b.Controller().Image()
+		return b.Catalog.Controller().Image()
 	}
 	return new(controller.Image)
 }

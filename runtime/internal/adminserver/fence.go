@@ -45,6 +45,6 @@ func (s *Server) unfence(ctx context.Context, q admin.Unfence) (admin.Generation
 			return admin.Generation{}, fmt.Errorf("%w: the new primary may be running: %w; fail back with sluice link reverse, or fence it with --force", admin.ErrBadConfig, err)
 		}
 	}
-	err = b.Controller().BeginGeneration(ctx, controller.NewGeneration{Cause: lineage.Recovery, Takeover: takeover}, &admin.Fence{})
-	return b.Controller().Image().Lineage().Current(), err
+	err = b.Catalog.Controller().BeginGeneration(ctx, controller.NewGeneration{Cause: lineage.Recovery, Takeover: takeover}, &admin.Fence{})
+	return b.Catalog.Controller().Image().Lineage().Current(), err
 }

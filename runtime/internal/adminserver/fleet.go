@@ -195,7 +195,7 @@ func (s *Server) HostSnapshot() verdict.Snapshot { return snapshotOf(s.o.Reporte
 func (s *Server) fleetAddress(b *broker.Broker) string {
 	var advertised string
 	if b != nil {
-		self, _ := b.Controller().Image().Broker(b.Node())
+		self, _ := b.Catalog.Controller().Image().Broker(b.Catalog.Node())
 		advertised = self.Host
 	}
 	machine, _ := os.Hostname() // dialable skips an empty name

@@ -95,7 +95,7 @@ func (s *Service) ServeDiskMove(_ context.Context, m planner.DiskMove) (DiskMove
 		return DiskMoveState{}, err
 	}
 	var log *persistence.Log
-	if t, ok := b.Controller().Image().Topic(m.Topic); ok {
+	if t, ok := b.Catalog.Controller().Image().Topic(m.Topic); ok {
 		log = s.logsByName()[partition.LogName(t.ID, m.Partition)]
 	}
 	if err := s.moveLog(log, m.Dir); err != nil {

@@ -44,7 +44,7 @@ func (s *Service) plan(ctx context.Context, b *broker.Broker, tolerancePercent i
 }
 
 func (s *Service) tryPlan(ctx context.Context, b *broker.Broker, tolerancePercent int) (plan, error) {
-	image := b.Controller().Image()
+	image := b.Catalog.Controller().Image()
 	v := newView(b, image)
 	members := slices.DeleteFunc(s.env.Peers.Members(), func(m peerhttp.Member) bool {
 		n, known := image.Broker(m.ID)

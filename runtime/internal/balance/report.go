@@ -65,7 +65,7 @@ func (s *Service) ServeReport(_ context.Context, q ReportRequest) (r Report, err
 		r.FreeBytes += volume.Room
 	}
 	if r.Volumes > 1 {
-		r.DiskMoves = s.planDisks(b.Controller().Image(), b.Node(), q.TolerancePercent)
+		r.DiskMoves = s.planDisks(b.Catalog.Controller().Image(), b.Catalog.Node(), q.TolerancePercent)
 	}
 	return r, nil
 }

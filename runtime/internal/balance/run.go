@@ -47,10 +47,10 @@ func (s *Service) Run(ctx context.Context) {
 
 func (s *Service) advance(ctx context.Context) (running bool, err error) {
 	b, err := s.broker()
-	if err != nil || b.Leaders.ControllerNode() != b.Node() {
+	if err != nil || b.Leaders.ControllerNode() != b.Catalog.Node() {
 		return false, nil
 	}
-	image := b.Controller().Image()
+	image := b.Catalog.Controller().Image()
 	j, err := loadJob(image)
 	if err != nil || j.State != Running {
 		return false, err
@@ -66,7 +66,7 @@ func (s *Service) advance(ctx context.Context) (running bool, err error) {
 	if err != nil {
 		j.Reason = err.Error()
 	}
-	if err := errors.Join(err, saveJob(ctx, b.Controller(), image, j)); err != nil {
+	if err := errors.Join(err, saveJob(ctx, b.Catalog.Controller(), image, j)); err != nil {
 		return true, err
 	}
 	if j.State != Running {
@@ -108,7 +108,7 @@ func reassign(ctx context.Context, b *broker.Broker, j *job) error {
 	if placements == nil {
 		return nil
 	}
-	results, err := b.Controller().MoveReplicas(ctx, placements)
+	results, err := b.Catalog.Controller().MoveReplicas(ctx, placements)
 	if err != nil || j.Cancelling || !slices.ContainsFunc(results, func(r controller.Result) bool { return r.Err != nil }) {
 		return err
 	}
@@ -130,7 +130,7 @@ func (s *Service) elect(ctx context.Context, b *broker.Broker, v view, active []
 		if p, _ := v.partition(m.key()); m.Phase != electing || !slices.Contains(p.inSync, m.To[0]) {
 			return
 		}
-		if err := b.Elect(ctx, partition.ID{Topic: m.Topic, Index: m.Partition}, m.To[0]); err != nil {
+		if err := b.Balancer.Elect(ctx, partition.ID{Topic: m.Topic, Index: m.Partition}, m.To[0]); err != nil {
 			s.env.Log.Debug("leadership transfer failed; retrying", "partition", m.String(), "err", err)
 		}
 	})

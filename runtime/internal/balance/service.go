@@ -46,7 +46,7 @@ func (s *Service) prepare(ctx context.Context, options BalanceOptions) (*broker.
 	if err := cmp.Or(options.check(), err); err != nil {
 		return nil, err
 	}
-	if err := b.Controller().CatchUp(ctx); err != nil {
+	if err := b.Catalog.Controller().CatchUp(ctx); err != nil {
 		return nil, err
 	}
 	return b, nil
@@ -95,11 +95,11 @@ func (s *Service) Status() (BalanceStatus, error) {
 	if err != nil {
 		return BalanceStatus{}, err
 	}
-	j, err := loadJob(b.Controller().Image())
+	j, err := loadJob(b.Catalog.Controller().Image())
 	if err != nil {
 		return BalanceStatus{}, err
 	}
-	return j.status(newView(b, b.Controller().Image())), nil
+	return j.status(newView(b, b.Catalog.Controller().Image())), nil
 }
 
 // Cancel has a running balance take back its moves in progress, and end. It returns the status before that.
@@ -132,10 +132,10 @@ func (s *Service) changeRunning(ctx context.Context, change func(*job)) (before 
 // update changes the stored job, and starts over if another writer came first.
 func update(ctx context.Context, b *broker.Broker, change func(*job, view) (save bool, err error)) error {
 	for {
-		if err := b.Controller().CatchUp(ctx); err != nil {
+		if err := b.Catalog.Controller().CatchUp(ctx); err != nil {
 			return err
 		}
-		image := b.Controller().Image()
+		image := b.Catalog.Controller().Image()
 		j, err := loadJob(image)
 		if err != nil {
 			return err
@@ -143,7 +143,7 @@ func update(ctx context.Context, b *broker.Broker, change func(*job, view) (save
 		if save, err := change(j, newView(b, image)); err != nil || !save {
 			return err
 		}
-		if err := saveJob(ctx, b.Controller(), image, j); !errors.Is(err, controller.ErrObjectChanged) {
+		if err := saveJob(ctx, b.Catalog.Controller(), image, j); !errors.Is(err, controller.ErrObjectChanged) {
 			return err
 		}
 	}

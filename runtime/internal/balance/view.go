@@ -43,7 +43,7 @@ func newView(b *broker.Broker, image *controller.Image) view {
 	}
 	for _, n := range image.Brokers {
 		name := cmp.Or(n.Name, strconv.Itoa(int(n.Node)))
-		_, v.full[n.Node] = b.FullDisk(n.Node)
+		_, v.full[n.Node] = b.Disks.FullDisk(n.Node)
 		switch {
 		case n.State == controller.Gone || !image.Stores(n):
 		case !n.Up() || !b.Leaders.Reachable(image, n.Node):

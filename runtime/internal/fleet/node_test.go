@@ -74,8 +74,8 @@ func TestOnlyEphemeralHostsThatStayAwayAreRemoved(t *testing.T) {
 
 func TestAQuotaDelaysAHostAlsoBeyondItsCall(t *testing.T) {
 	s, b := newService(t)
-	_, created := b.Controller().CreateTopics(t.Context(), []controller.NewTopic{{Name: "t", Partitions: 1, Factor: 1}}, false)
-	_, limited := b.Controller().AlterQuotas(t.Context(), []controller.QuotaAlteration{{
+	_, created := b.Catalog.Controller().CreateTopics(t.Context(), []controller.NewTopic{{Name: "t", Partitions: 1, Factor: 1}}, false)
+	_, limited := b.Catalog.Controller().AlterQuotas(t.Context(), []controller.QuotaAlteration{{
 		Entity: []controller.QuotaEntity{{Type: "user", Name: "host-slow"}}, Values: map[string]*float64{"producer_byte_rate": new(1.0)},
 	}}, false)
 	must(t, errors.Join(created, limited, b.Progress.AwaitTopics(t.Context(), "t")))

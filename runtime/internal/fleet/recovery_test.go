@@ -108,7 +108,7 @@ func TestARehearsalGivesNoOrdersAndTakesNoRecords(t *testing.T) {
 	s, b := newService(t)
 	host := &session{reports: rate.NewLimiter(rate.Inf, 0)}
 	host.member.Store(&member{storedHost: enroll(t, s, "h", JoinTokenRequest{})})
-	must(t, b.Controller().SetFence(t.Context(), lineage.Fence{Kind: lineage.Rehearsal}))
+	must(t, b.Catalog.Controller().SetFence(t.Context(), lineage.Fence{Kind: lineage.Rehearsal}))
 	_, report := s.gateway.report(host, host.member.Load(), []byte("{}"))
 	_, write := s.gateway.serve(host, Frame{Op: OpAppend})
 	for _, err := range []error{report, write} {

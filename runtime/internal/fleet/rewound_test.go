@@ -20,7 +20,7 @@ func TestATokenFromBeforeARestoreAdmitsNoNewHost(t *testing.T) {
 	must(t, err)
 	must(t, join("member", old, Hello{}))
 	restore := controller.NewGeneration{ID: "g", Cause: lineage.Restore, Branch: old.Created.Add(1)}
-	must(t, b.Controller().BeginGeneration(t.Context(), restore, nil))
+	must(t, b.Catalog.Controller().BeginGeneration(t.Context(), restore, nil))
 
 	if err := join("new", old, Hello{}); !IsRefusal(err) || !strings.Contains(err.Error(), "sluice fleet token create") {
 		t.Errorf("a new host with the old token: got %v, want a refusal with the remedy", err)

@@ -62,7 +62,7 @@ func (n *Node) brokerParts() (brokerParts, error) {
 	if err != nil {
 		return brokerParts{}, err
 	}
-	return brokerParts{b.Catalog, b.Leaders, b.Target}, nil
+	return brokerParts{b.Catalog, b.Leaders, b.Appender.Target}, nil
 }
 
 // Service is the fleet on one node. A node without a port for hosts still shows and steers them.

@@ -116,7 +116,7 @@ const fetcherActor, syncActor = "link-fetcher", "link-sync"
 
 // problemsOn are those of a node's problems that concern a link.
 func (s *Service) problemsOn(node int32, link string) (list []broker.Problem) {
-	for _, p := range s.Broker().Problems(node) {
+	for _, p := range s.Broker().Watchdog.Problems(node) {
 		if p.Subject == session.SubjectOf(link) || p.Subject == "" && (p.Actor == fetcherActor || p.Actor == syncActor) {
 			list = append(list, p)
 		}

@@ -85,7 +85,7 @@ func (s *Service) checkController(ctx context.Context) {
 	if s.lacksController() {
 		return
 	}
-	connected := s.Broker().WhileConnected()
+	connected := s.Broker().Watchdog.WhileConnected()
 	soon, cancel := context.WithTimeout(ctx, retry.StuckMax)
 	defer cancel()
 	defer context.AfterFunc(connected, cancel)()

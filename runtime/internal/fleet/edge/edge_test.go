@@ -57,7 +57,7 @@ func serve(t *testing.T) func(name string, hello fleet.Hello) (*conn, error) {
 // startNode starts a node with the topic t.
 func startNode(t *testing.T) (_ *fleet.Service, address, joinToken string) {
 	b, log := brokertest.Start(t), slog.New(slog.DiscardHandler)
-	_, err := b.Controller().CreateTopics(t.Context(), []controller.NewTopic{{Name: "t", Partitions: 1, Factor: 1}}, false)
+	_, err := b.Catalog.Controller().CreateTopics(t.Context(), []controller.NewTopic{{Name: "t", Partitions: 1, Factor: 1}}, false)
 	must(t, errors.Join(err, b.Progress.AwaitTopics(t.Context(), "t")))
 	peers := peerhttp.New(peerhttp.Options{Members: func() []peerhttp.Member { return []peerhttp.Member{{Name: "n1", Self: true, Up: true}} }})
 	s := fleet.New(fleet.Node{

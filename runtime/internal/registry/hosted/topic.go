@@ -41,7 +41,7 @@ type topic struct{ *Options }
 // metadata is nil while this node knows no such topic.
 func (t topic) metadata() (found *controller.Topic) {
 	if b := t.Broker(); b != nil {
-		found, _ = b.Controller().Image().Topic(registry.Topic)
+		found, _ = b.Catalog.Controller().Image().Topic(registry.Topic)
 	}
 	return found
 }
@@ -54,7 +54,7 @@ func (t topic) ours() bool {
 
 // leastReplicas overrules a default replication factor of 1, which is Kafka's.
 func (t topic) leastReplicas() int16 {
-	brokers := slices.DeleteFunc(slices.Clone(t.Broker().Controller().Image().Brokers), func(b controller.Broker) bool { return b.Host == "" })
+	brokers := slices.DeleteFunc(slices.Clone(t.Broker().Catalog.Controller().Image().Brokers), func(b controller.Broker) bool { return b.Host == "" })
 	if len(brokers) < 3 {
 		return 1
 	}
@@ -70,13 +70,13 @@ func (t topic) create(ctx context.Context) error {
 		return nil
 	}
 	wanted := controller.NewTopic{Name: registry.Topic, Partitions: 1, Factor: -1, Configs: map[string]*string{}}
-	if least := t.leastReplicas(); least > max(1, t.Broker().Settings().Factor) {
+	if least := t.leastReplicas(); least > max(1, t.Broker().Catalog.Settings().Factor) {
 		wanted.Factor = least
 	}
 	for name, value := range topicConfigs {
 		wanted.Configs[name] = &value
 	}
-	err := controller.FirstError(t.Broker().Controller().CreateTopics(ctx, []controller.NewTopic{wanted}, false))
+	err := controller.FirstError(t.Broker().Catalog.Controller().CreateTopics(ctx, []controller.NewTopic{wanted}, false))
 	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 		return fmt.Errorf("create topic %s: %w", registry.Topic, err)
 	}
@@ -94,7 +94,7 @@ func (t topic) adopt(ctx context.Context, is *controller.Topic) error {
 	if len(change.Ops) == 0 {
 		return nil
 	}
-	return controller.FirstError(t.Broker().Controller().AlterConfigs(ctx, []controller.Alteration{change}, false))
+	return controller.FirstError(t.Broker().Catalog.Controller().AlterConfigs(ctx, []controller.Alteration{change}, false))
 }
 
 // led returns the partition if this node leads it.
@@ -153,7 +153,7 @@ func (t topic) read(ctx context.Context, from position) (p page, err error) {
 		return p, errStarting
 	}
 	if t.metadata() == nil { // another node may just have created it
-		if err := t.Broker().Controller().CatchUp(ctx); err != nil {
+		if err := t.Broker().Catalog.Controller().CatchUp(ctx); err != nil {
 			return p, err
 		}
 	}
@@ -210,7 +210,7 @@ func await(ctx context.Context, start func(done func(error))) error {
 
 // checkFence refuses a write to a fenced cluster.
 func (t topic) checkFence() error {
-	if fence := t.Broker().Controller().Image().Fence(); fence.RefusesWrites() {
+	if fence := t.Broker().Catalog.Controller().Image().Fence(); fence.RefusesWrites() {
 		return registry.Refuse(registry.NotPermitted, "The cluster is fenced: %s", fence.Why)
 	}
 	return nil

@@ -108,7 +108,7 @@ func (w *writer) refresh(ctx context.Context) error {
 // topic's only replica back.
 func (w *writer) origin(is *controller.Topic) (registry.Origin, error) {
 	restored, err := w.topic.Store.Restored()
-	image := w.topic.Broker().Controller().Image()
+	image := w.topic.Broker().Catalog.Controller().Image()
 	return registry.Origin{TopicID: image.ClusterID + "/" + is.ID.String(), RestoredMicros: max(int64(restored.Incarnation), image.RestoredFromTierMicros(), image.Lineage().Current().Micros())}, err
 }
 

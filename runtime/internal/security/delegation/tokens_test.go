@@ -36,7 +36,7 @@ func (l *lagging) AlterObjects(ctx context.Context, changes ...controller.Object
 }
 
 func TestNodesShareTheirTokens(t *testing.T) {
-	ctx, ref := t.Context(), brokertest.Start(t).Controller()
+	ctx, ref := t.Context(), brokertest.Start(t).Catalog.Controller()
 	config := Config{key: []byte("key"), renewPeriod: time.Hour, maxLifetime: time.Hour}
 	behind := &lagging{Ref: ref, image: ref.Image()}
 	first, second := New(config, ref), New(config, behind)
@@ -89,7 +89,7 @@ func TestNodesShareTheirTokens(t *testing.T) {
 }
 
 func TestAGenerationThatMayLackARevocationEndsAllTokens(t *testing.T) {
-	ctx, ref := t.Context(), brokertest.Start(t).Controller()
+	ctx, ref := t.Context(), brokertest.Start(t).Catalog.Controller()
 	tokens := New(Config{key: []byte("key"), renewPeriod: time.Hour, maxLifetime: time.Hour}, ref)
 	for cause, want := range map[lineage.Cause]error{
 		lineage.Restore: errRewound, lineage.Failover: errRewound, lineage.Recovery: errRewound, lineage.Promotion: nil,

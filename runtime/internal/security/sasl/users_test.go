@@ -23,7 +23,9 @@ type userStore struct {
 	controller.Ref
 }
 
-func startUserStore(t testing.TB) userStore { return userStore{t, brokertest.Start(t).Controller()} }
+func startUserStore(t testing.TB) userStore {
+	return userStore{t, brokertest.Start(t).Catalog.Controller()}
+}
 
 func (s userStore) alter(users ...controller.UserAlteration) {
 	s.t.Helper()

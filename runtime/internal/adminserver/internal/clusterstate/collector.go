@@ -158,7 +158,7 @@ func (c *Collector) gather(previous *Snapshot) *Snapshot {
 	}
 	j := &join{s: &Snapshot{At: now}, previous: previous, baseline: c.older, answers: c.ask()}
 	if b := c.o.Broker(); b != nil {
-		j.leaders, j.lagReader, j.image = b.Leaders, b.LagReader, b.Controller().Image()
+		j.leaders, j.lagReader, j.image = b.Leaders, b.LagReader, b.Catalog.Controller().Image()
 	}
 	if c.o.Fleet != nil {
 		j.s.addFleet(c.o.Fleet.View(context.Background(), fleet.Query{}))
