@@ -12,8 +12,8 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkatools"
 )
 
-// requiredLinks are those of the first release. A later name that is taken is skipped: the command
-// must go on working where it did, and dub is also the name of an unrelated program.
+// requiredLinks must be made. Any other name that is taken is skipped: scripts that install
+// these must not fail over it, and dub is also the name of an unrelated program.
 var requiredLinks = []string{
 	"flume-ng", "kafka-topics", "kafka-console-producer", "kafka-console-consumer", "kafka-consumer-groups", "kafka-configs",
 	"kafka-get-offsets", "kafka-acls", "kafka-broker-api-versions",

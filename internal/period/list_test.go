@@ -22,7 +22,6 @@ var exemptions = map[string][]string{
 		"actors/sink/internal/file longestCall",
 		"actors/sink/internal/file openFiles",
 		"actors/source/internal/java defaultTimeout",
-		"runtime/internal/adminserver withheldFor",
 		"runtime/internal/link/standby purgeWait",
 		"runtime/internal/dlq deliverTimeout",
 		"runtime/internal/link/syncer syncTimeout",

@@ -33,3 +33,11 @@ func (n Number) Check() error {
 	}
 	return nil
 }
+
+// Headers of requests to the admin API that a node of 65756b96 needs.
+const (
+	// UserAgent must differ from Go's default, to which that node answers a refused removal with success.
+	UserAgent = "sluice"
+	// BackupHolesHeader must be "true", or that node fills the holes of a backup with zeros.
+	BackupHolesHeader = "Sluice-Backup-Holes"
+)

@@ -21,6 +21,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/release"
 	"github.com/sluicehq/sluice/internal/security/trust"
 	"github.com/sluicehq/sluice/internal/socketpath"
 	"github.com/sluicehq/sluice/internal/storedir"
@@ -266,7 +267,7 @@ func ask[T any](ctx context.Context, c *Client, method, path string, body any) (
 		return out, fmt.Errorf("--server %s: %w", c.server, err)
 	}
 	r.Header.Set("Content-Type", "application/json")
-	r.Header.Set("User-Agent", "sluice")
+	r.Header.Set("User-Agent", release.UserAgent)
 	res, err := c.http.Do(r)
 	if err != nil {
 		return out, c.noAnswer(ctx, err)
@@ -369,7 +370,7 @@ func (c *Client) Backup(ctx context.Context) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.Header.Set("Sluice-Backup-Holes", "true")
+	r.Header.Set(release.BackupHolesHeader, "true")
 	res, err := c.withTimeout(0).http.Do(r)
 	switch {
 	case err != nil && ctx.Err() != nil:
@@ -380,9 +381,6 @@ func (c *Client) Backup(ctx context.Context) (io.ReadCloser, error) {
 		return res.Body, nil
 	}
 	defer func() { _ = res.Body.Close() }()
-	if res.StatusCode == http.StatusNotFound {
-		return nil, fmt.Errorf("the node at %s cannot be backed up while it runs: upgrade it, or stop it first", c.server)
-	}
 	var p Problem
 	if err := json.NewDecoder(io.LimitReader(res.Body, rawMax)).Decode(&p); err != nil || p.Error == "" {
 		return nil, fmt.Errorf("%s answers %s", c.server, res.Status)

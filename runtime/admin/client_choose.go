@@ -190,7 +190,7 @@ func (l *serverList) noneServes(results []probed) error {
 	return fmt.Errorf("%w at %s; is `sluice serve` running there?", ErrUnreachable, strings.Join(causes, ", "))
 }
 
-// probe asks for the cluster's status, which nodes of every release serve.
+// probe asks for the cluster's status.
 func (m *member) probe(ctx context.Context) probed {
 	ctx, cancel := context.WithTimeout(ctx, probeMax)
 	defer cancel()

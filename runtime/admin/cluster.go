@@ -260,8 +260,7 @@ type (
 // watchdog nobody would know how the others are.
 var servingActors = []string{"broker", "schema-registry", "watchdog"}
 
-// delaysStop says that p makes it unsafe to stop another node. It goes by the actor's path, which
-// nodes of earlier releases report too: a rolling upgrade asks them.
+// delaysStop says that p makes it unsafe to stop another node.
 func (p NodeProblem) delaysStop() bool {
 	root, _, _ := strings.Cut(p.Actor, "/")
 	return p.Blocks || !p.Background && (p.Actor == "" || slices.Contains(servingActors, root))
@@ -272,7 +271,7 @@ func (c *Client) Cluster(ctx context.Context) (ClusterStatus, error) {
 	return get[ClusterStatus](ctx, c, "/api/v1/cluster")
 }
 
-// ConfirmedCluster is Cluster with Unconfirmed filled in. A node of an earlier release leaves that empty.
+// ConfirmedCluster is Cluster with Unconfirmed filled in.
 func (c *Client) ConfirmedCluster(ctx context.Context) (ClusterStatus, error) {
 	return get[ClusterStatus](ctx, c, "/api/v1/cluster?confirm")
 }

@@ -98,8 +98,7 @@ func (c *Client) Throttle(ctx context.Context, t Throttle) error {
 	return c.command(ctx, "/api/v1/cluster/throttle", t)
 }
 
-// PlanBalance says what StartBalance would do. Both fail with ErrNotFound while a node may run a
-// release that has only [Client.Balance].
+// PlanBalance says what StartBalance would do.
 func (c *Client) PlanBalance(ctx context.Context, o BalanceOptions) (BalancePlan, error) {
 	return post[BalancePlan](ctx, c, "/api/v1/cluster/balance/plan", o)
 }

@@ -9,10 +9,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/internal/chaos"
 	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
@@ -171,5 +173,31 @@ agents:
 	o = overviewUntil(t, n1, "n2 is down", func(o admin.Overview) bool { return !o.Nodes[1].Up && o.Topics[0].Offline == 1 })
 	if failures := fmt.Sprint(o.Failures); !strings.Contains(failures, "n2 is down") || !strings.Contains(failures, "no leader, in ") || o.Totals.Lag != 100 {
 		t.Errorf("got the failures %s and the lag %d, want the last known one", failures, o.Totals.Lag)
+	}
+}
+
+// A part that the daemon leaves out of the server's options would still compile.
+func TestTheAdminAPIReachesAllPartsOfTheNode(t *testing.T) {
+	tier.Medium(t)
+	o := options(t)
+	o.Config.AllowChaos = true
+	d := start(t, o)
+	c, clusterID := api(t, d), d.Node().Cluster.ClusterID()
+	if _, err := c.InjectFault(t.Context(), chaos.Fault{Kind: chaos.SlowDisk, Delay: chaos.Duration(time.Millisecond)}); err != nil {
+		t.Fatal(err)
+	}
+	for path, want := range map[string]string{
+		"session":        `"allowChaos":true`,
+		"overview":       clusterID,
+		"cluster/quorum": clusterID,
+		"dlq":            `"queues":[]`,
+		"chaos":          string(chaos.SlowDisk),
+	} {
+		if got, err := c.Raw(t.Context(), "/api/v1/"+path); err != nil || want == "" || !strings.Contains(string(got), want) {
+			t.Errorf("%s: got %s and %v, want %q", path, got, err, want)
+		}
+	}
+	if err := c.Throttle(t.Context(), admin.Throttle{}); err != nil {
+		t.Errorf("throttle: %v", err)
 	}
 }

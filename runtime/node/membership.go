@@ -13,7 +13,6 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
-	"github.com/sluicehq/sluice/runtime/transport"
 )
 
 // membership is the node's place in its cluster: the connections to the other nodes, the broker
@@ -220,7 +219,6 @@ func (m *membership) members() []peerhttp.Member {
 	}
 	var list []peerhttp.Member
 	registered := false
-	later := m.meeting.transport.OutOfBand().Peers() // that channel came with the second release
 	image := b.Catalog.Controller().Image()
 	for _, member := range image.Brokers {
 		switch {
@@ -228,8 +226,7 @@ func (m *membership) members() []peerhttp.Member {
 			list, registered = append(list, self), true
 		case member.State != controller.Gone:
 			up := b.Leaders.Reachable(image, member.Node)
-			first := up && !slices.ContainsFunc(later, func(p transport.Peer) bool { return p.Node == member.Node })
-			list = append(list, peerhttp.Member{ID: member.Node, Name: nameOf(member), Up: up, FirstRelease: first})
+			list = append(list, peerhttp.Member{ID: member.Node, Name: nameOf(member), Up: up})
 		}
 	}
 	if !registered {

@@ -642,3 +642,45 @@ func TestMetricsHaveTheirNamesAndValues(t *testing.T) {
 		t.Error("a channel without a bound has a fill ratio")
 	}
 }
+
+// drainable records the drains that reach the cluster.
+type drainable struct {
+	*node
+	drains []admin.DrainNode
+}
+
+func (n *drainable) Drain(_ context.Context, d admin.DrainNode) error {
+	n.drains = append(n.drains, d)
+	return nil
+}
+
+// A caller that takes a refusal for success goes on to delete the only copy of events.
+func TestARefusedRemovalIsAnErrorForEveryCaller(t *testing.T) {
+	for holds, status := range map[string]admin.Status{
+		"the dead letters of a1/k1": {Node: "n1", DeadLetterQueues: []admin.DeadLetterQueue{{Name: "a1/k1", Letters: 2}}},
+		"3 events of a2":            {Node: "n1", Stranded: []string{"3 events of a2"}},
+	} {
+		for _, userAgent := range []string{"", "Go-http-client/1.1", "Go-http-client/2.0", "curl/8.14.1", "sluice"} {
+			n := &drainable{node: &node{st: status}}
+			s := adminserver.NewFor(n, adminserver.Options{Deployments: deploy.NewDeployments(n, load, "", quiet), Log: quiet})
+			remove := func(body string) *httptest.ResponseRecorder {
+				w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "http://localhost/api/v1/cluster/drain", strings.NewReader(body))
+				r.Header.Set("Content-Type", "application/json")
+				r.Header.Set("User-Agent", userAgent)
+				s.Handler().ServeHTTP(w, r)
+				return w
+			}
+			got := remove(`{"node":"n1","remove":true}`)
+			if got.Code != http.StatusUnprocessableEntity || !strings.Contains(got.Body.String(), "the only copy of "+holds) || len(n.drains) > 0 {
+				t.Errorf("%q removes a node with %s: got %d %s and the drains %v, want a refusal that names them", userAgent, holds, got.Code, got.Body, n.drains)
+			}
+			got = remove(`{"node":"n1","remove":true,"abandon":true}`)
+			if got.Code != http.StatusOK || len(n.drains) != 1 {
+				t.Errorf("%q abandons %s: got %d %s and the drains %v, want one drain", userAgent, holds, got.Code, got.Body, n.drains)
+			}
+			if err := s.Close(t.Context()); err != nil {
+				t.Error(err)
+			}
+		}
+	}
+}

@@ -8,14 +8,10 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/encoding/sparse"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 const backupPath = "/api/v1/backup"
-
-// backupHolesHeader is "true" if the client reads backups with holes. Earlier releases do not.
-const backupHolesHeader = "Sluice-Backup-Holes"
 
 // backupStall is how long a client may take to read one record of a backup, 1 MiB or so.
 // A stalled backup would keep deleted segments on disk.
@@ -38,12 +34,8 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Connection", "close")
 	// A stalled client must not hold up a node that stops.
 	defer context.AfterFunc(s.closing, func() { _ = control.SetWriteDeadline(time.Now()) })()
-	out := io.Writer(stallWriter{s.closing, w, control})
-	if r.Header.Get(backupHolesHeader) != "true" {
-		out = sparse.Dense{Writer: out}
-	}
 	began := time.Now()
-	if err := s.o.Backup(r.Context(), out); err != nil {
+	if err := s.o.Backup(r.Context(), stallWriter{s.closing, w, control}); err != nil {
 		s.o.Log.Warn("backup failed", "err", err)
 		return
 	}

@@ -31,7 +31,7 @@ func concludeBalance(w http.ResponseWriter, v any, err error) {
 	switch {
 	case errors.Is(err, balance.ErrRefused):
 		err = admin.NewError(err.Error(), admin.ErrBadConfig)
-	case errors.Is(err, balance.ErrUnsupported): // as a node of an earlier release answers
+	case errors.Is(err, balance.ErrUnsupported):
 		err = admin.NewError(err.Error(), admin.ErrNotFound)
 	}
 	conclude(w, v, err)

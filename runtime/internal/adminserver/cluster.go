@@ -2,10 +2,11 @@ package adminserver
 
 import (
 	"context"
+	"fmt"
 	"net/http"
-	"time"
 
 	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
 
 // Clustered is what the API shows and changes of all nodes together. Every node
@@ -31,9 +32,6 @@ func (s *Server) cluster(w http.ResponseWriter, r *http.Request) {
 	if err == nil && r.URL.Query().Has("confirm") && len(c.Nodes) > 1 && len(c.StopBlockers()) == 0 {
 		c.Unconfirmed = unconfirmed(r.Context(), s.o.Peers, c.Epoch)
 	}
-	if withheld := s.withheld.Load(); withheld != nil && fromEarlierClient(r) {
-		withheld.explain(&c, time.Now())
-	}
 	conclude(w, c, err)
 }
 
@@ -43,4 +41,34 @@ func (s *Server) clusterBalance(ctx context.Context, b admin.Balancing) ([]admin
 		moves = []admin.Move{}
 	}
 	return moves, err
+}
+
+// drain refuses to remove a node that has the only copy of events, unless they are abandoned.
+func (s *Server) drain(ctx context.Context, d admin.DrainNode) error {
+	if d.Remove && !d.Abandon && !d.Off {
+		if events := onlyCopyOn(ctx, s.o.Peers, d.Node); events != "" {
+			return fmt.Errorf("%w: node %s has the only copy of %s, or set abandon to leave them behind", admin.ErrBadConfig, d.Node, events)
+		}
+	}
+	return s.o.Cluster.Drain(ctx, d)
+}
+
+// onlyCopyOn names dead letters or stranded events of a node, which are not replicated, and the
+// remedy. It returns "" also for a node that does not answer: a dead one must be removable.
+func onlyCopyOn(ctx context.Context, peers *peerhttp.Network, node string) string {
+	member, err := peers.Find(node)
+	if err != nil {
+		return ""
+	}
+	request := peerhttp.Request{Caller: peerhttp.AsNode, Path: "/api/v1/status"}
+	status := peerhttp.AskEach[admin.Status](ctx, peers, []peerhttp.Member{member}, askNodesMax, request)[0].Value
+	for _, q := range status.DeadLetterQueues {
+		if q.Letters > 0 || q.Error != "" {
+			return fmt.Sprintf("the dead letters of %s; redrive or purge them", q.Name)
+		}
+	}
+	if len(status.Stranded) > 0 {
+		return status.Stranded[0] + "; deploy the agent on it again to deliver them"
+	}
+	return ""
 }

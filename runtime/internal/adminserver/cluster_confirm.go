@@ -21,7 +21,7 @@ const (
 // enough: it misses a kill for a second, and never shows that another is starting or stopping.
 func unconfirmed(ctx context.Context, peers *peerhttp.Network, epoch int64) []string {
 	request := peerhttp.Request{Caller: peerhttp.AsNode, Path: "/api/v1/cluster"}
-	members := slices.DeleteFunc(peers.Members(), func(m peerhttp.Member) bool { return m.FirstRelease })
+	members := peers.Members()
 	for end := time.Now().Add(confirmTimeout); ; time.Sleep(confirmRetry) {
 		var list []string
 		final := false
@@ -50,7 +50,7 @@ func objection(reply peerhttp.Reply[admin.ClusterStatus], epoch int64) string {
 	case view.Epoch < epoch:
 		return fmt.Sprintf("node %s has not caught up with the metadata", name)
 	}
-	// Each node speaks for itself: an earlier release drops Background from the others' problems.
+	// Each node speaks for itself: what it has heard of the others' problems may be stale.
 	view.Nodes = slices.DeleteFunc(view.Nodes, func(n admin.ClusterNode) bool { return n.Number != reply.Node.ID })
 	if blockers := view.StopBlockers(); len(blockers) > 0 {
 		return fmt.Sprintf("%s (reported by %s)", blockers[0], name)

@@ -56,22 +56,11 @@ func drainObstacle(dir broker.LogDir) string {
 	return ""
 }
 
-// onlyDiskOf describes a node without a broker, or of a release that has one directory.
+// onlyDiskOf describes a node without a broker.
 func onlyDiskOf(s admin.Status) admin.Disk {
 	disk := admin.Disk{Node: s.Node, Dir: s.Dir, Main: true, State: admin.DiskOK, FreeBytes: s.Store.FreeBytes}
 	if !s.Store.Writable {
 		disk.State, disk.Reason = admin.DiskFull, s.Store.Reason
-	}
-	if s.Kafka == nil {
-		return disk
-	}
-	for _, topic := range s.Kafka.Topics {
-		for _, p := range topic.Partitions {
-			if p.Here {
-				disk.Replicas++
-				disk.UsedBytes += p.Size
-			}
-		}
 	}
 	return disk
 }

@@ -46,15 +46,11 @@ func (a diskAPI) list(w http.ResponseWriter, r *http.Request) {
 	list := admin.DiskList{Disks: []admin.Disk{}, Unanswered: map[string]string{}}
 	request := peerhttp.Request{Caller: peerhttp.AsNode, Path: localDisksPath}
 	for _, reply := range peerhttp.AskAll[admin.DiskList](r.Context(), a.o.Peers, disksTimeout, request) {
-		disks, err := reply.Value.Disks, reply.Err
-		if refusal, ok := errors.AsType[*peerhttp.StatusError](err); ok && refusal.Status == http.StatusNotFound {
-			disks, err = a.ofOlderRelease(r.Context(), reply.Node)
-		}
-		if err != nil {
-			list.Unanswered[reply.Node.Name] = err.Error()
+		if reply.Err != nil {
+			list.Unanswered[reply.Node.Name] = reply.Err.Error()
 			continue
 		}
-		list.Disks = append(list.Disks, disks...)
+		list.Disks = append(list.Disks, reply.Value.Disks...)
 	}
 	conclude(w, list, nil)
 }
@@ -67,12 +63,6 @@ func (a diskAPI) local() []admin.Disk {
 	disk := onlyDiskOf(status)
 	disk.SizeBytes = a.o.Reporter.Details().VolumeBytes
 	return []admin.Disk{disk}
-}
-
-func (a diskAPI) ofOlderRelease(ctx context.Context, node peerhttp.Member) ([]admin.Disk, error) {
-	request := peerhttp.Request{Caller: peerhttp.AsNode, Path: "/api/v1/status"}
-	reply := peerhttp.AskEach[admin.Status](ctx, a.o.Peers, []peerhttp.Member{node}, disksTimeout, request)[0]
-	return []admin.Disk{onlyDiskOf(reply.Value)}, reply.Err
 }
 
 func (a diskAPI) drain(_ context.Context, q admin.DrainDisk) error {

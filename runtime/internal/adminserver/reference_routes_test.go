@@ -100,7 +100,7 @@ var routeDocs = map[string]routeDoc{
 		summary: "The metadata quorum as its leader sees it.", response: Quorum{}, errors: "404 the node has no broker; 503 the quorum has no leader",
 	},
 	"POST /api/v1/cluster/drain": {
-		summary: "Starts to move leadership off a node, or to remove the node, or cancels that. `GET /api/v1/cluster` shows the progress. A node with dead letters or `stranded` events needs `abandon`. Without it the request is refused; with Go's default `User-Agent`, which earlier releases' commands send, it gets 200 and changes nothing. Stopping agents can add some: check the removed node's status before deleting its data.",
+		summary: "Starts to move leadership off a node, or to remove the node, or cancels that. `GET /api/v1/cluster` shows the progress. A node with dead letters or `stranded` events needs `abandon`. Without it the request is refused. Stopping agents can add some: check the removed node's status before deleting its data.",
 		request: admin.DrainNode{}, response: struct{}{}, errors: changeErrors,
 	},
 	"POST /api/v1/cluster/move": {summary: "Starts or cancels partition reassignments.", request: []admin.Move{}, response: struct{}{}, errors: changeErrors},
@@ -128,7 +128,7 @@ var routeDocs = map[string]routeDoc{
 		summary: "Changes the replication factor of a topic.", request: admin.ScaleReplicas{}, response: struct{}{}, errors: changeErrors,
 	},
 	"GET /api/v1/backup": {
-		summary:  "Streams a [backup](../operate/backup.md). A failure after the first byte is recorded in the stream. A client that stalls for a minute is cut off. Send the header `Sluice-Backup-Holes: true` for a smaller backup, which earlier releases cannot read.",
+		summary:  "Streams a [backup](../operate/backup.md). A failure after the first byte is recorded in the stream. A client that stalls for a minute is cut off.",
 		response: "`application/octet-stream`", errors: "403 the request did not come over the Unix socket",
 	},
 	"GET /debug/pprof/": {

@@ -74,7 +74,7 @@ func (s *Server) table() []route {
 		{"GET " + quorumPath, httpauth.Reader, toDescribeQuorum, s.clusterQuorum},
 		// Not for readers: a digest confirms a guess at a secret.
 		{"GET " + inventoryPath, httpauth.Admin, toTakeInventory, s.clusterInventory},
-		{"POST /api/v1/cluster/drain", httpauth.Admin, toReassign, s.clusterDrain},
+		{"POST /api/v1/cluster/drain", httpauth.Admin, toReassign, command(s.drain)},
 		{"POST /api/v1/cluster/move", httpauth.Admin, toReassign, command(s.o.Cluster.Move)},
 		{"POST /api/v1/cluster/balance", httpauth.Admin, toBalanceCounts, withBody(s.clusterBalance, conclude)},
 		{"POST /api/v1/cluster/throttle", httpauth.Admin, toThrottle, command(balanceAPI{s}.throttle)},

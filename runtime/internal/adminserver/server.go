@@ -15,7 +15,6 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
@@ -137,7 +136,6 @@ type Server struct {
 	// state is the whole cluster, for all routes that list its topics, groups or nodes.
 	state      *clusterstate.Collector
 	actorCache actorCache
-	withheld   atomic.Pointer[withheldRemoval]
 	lags       groups.History
 	figures    *clusterstate.Recorder
 	servers    []*http.Server

@@ -39,7 +39,8 @@ func OutOfBandPeers(self int32, channel *transport.OutOfBand, registered func() 
 	return peers
 }
 
-// withHeard counts as up only whoever is heard, so that no request waits for an older release.
+// withHeard counts as up only whoever is heard, so that no request waits for a node that this channel
+// does not reach.
 // It adds those that the metadata lacks: a node that restarts behind a partition has none.
 func withHeard(members []peerhttp.Member, heard []transport.Peer) []peerhttp.Member {
 	for i := range members {

@@ -20,8 +20,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/security/httpauth"
 )
 
-// Greeting opens a tunnel stream for this package. It is not JSON, so a release that knows
-// only Kafka streams resets the stream at once.
+// Greeting opens a tunnel stream for this package. It is not JSON, unlike the greeting of a Kafka stream.
 const Greeting = "admin-http/1"
 
 // headerTimeout bounds the wait for a response to begin. A deployment may take 30 s twice.
@@ -39,9 +38,6 @@ type Member struct {
 	Name string
 	Self bool
 	Up   bool // the transport hears from it
-	// FirstRelease is set for a running node that has shown no sign of a release after 2bd0d21.
-	// That release answers no request.
-	FirstRelease bool
 }
 
 // Options connect a Network to its node.

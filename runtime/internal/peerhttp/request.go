@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/release"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/security/httpauth"
 )
@@ -65,6 +66,7 @@ func (n *Network) Do(ctx context.Context, to Member, q Request) (*http.Response,
 	}
 	r.Header.Set(callerHeader, base64.StdEncoding.EncodeToString(caller))
 	r.Header.Set("Content-Type", "application/json")
+	r.Header.Set("User-Agent", release.UserAgent)
 	if q.ownUse {
 		r.Header.Set(ownUseHeader, "1")
 	}
@@ -83,7 +85,7 @@ func explain(to Member, err error) error {
 	case errors.As(err, &timeout) && timeout.Timeout():
 		return fmt.Errorf("node %s is %w: it did not answer in time", to.Name, ErrUnreachable)
 	}
-	return fmt.Errorf("node %s is %w: the connection ended; it hangs, is starting or stopping, or runs an older version", to.Name, ErrUnreachable)
+	return fmt.Errorf("node %s is %w: the connection ended; it hangs, or is starting or stopping", to.Name, ErrUnreachable)
 }
 
 func decodeCaller(header string) (c httpauth.Caller, err error) {

@@ -14,6 +14,10 @@ import (
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
+// LeftOutError is a balance that has made the moves it could, but is incomplete for a reason other
+// than a disk: a node is down or drained, say, or a reassignment is stuck.
+type LeftOutError struct{ error }
+
 // BalanceFlags are those of the commands that balance. A zero value was not given.
 type BalanceFlags struct {
 	Form                       string
@@ -34,24 +38,9 @@ func (f BalanceFlags) options() (admin.BalanceOptions, error) {
 	return options, err
 }
 
-// fallBackToCounts balances as earlier releases do, unless a flag asks for what they lack.
-func fallBackToCounts(cmd *cobra.Command, c *admin.Client, f BalanceFlags, cause error, dry bool, done string) error {
-	if f.MaxMoves != 0 || f.TolerancePercent != 0 {
-		return fmt.Errorf("--max-moves and --tolerance need every node upgraded: %w", cause)
-	}
-	if _, err := Status(cmd.Context(), c); err != nil { // a node without a broker has neither route
-		return err
-	}
-	writeWarnings(cmd.ErrOrStderr(), fmt.Sprintf("only counts are balanced, with all moves at once: %v", cause))
-	return Throttled(cmd, c, f.Throttle, func() error { return balanceCounts(cmd, c, f.Form, f.Wait, dry, done) })
-}
-
 // PlanBalance shows what Balance would do. With onlyMoves, the rest of the plan goes to stderr.
 func PlanBalance(cmd *cobra.Command, c *admin.Client, f BalanceFlags, onlyMoves bool) error {
 	plan, err := c.PlanBalance(cmd.Context(), admin.BalanceOptions{TolerancePercent: f.TolerancePercent})
-	if errors.Is(err, admin.ErrNotFound) && onlyMoves {
-		return fallBackToCounts(cmd, c, f, err, true, "")
-	}
 	if err != nil {
 		return err
 	}
@@ -81,9 +70,6 @@ func Balance(cmd *cobra.Command, c *admin.Client, f BalanceFlags, done string) e
 		return err
 	}
 	started, err := c.StartBalance(cmd.Context(), options)
-	if errors.Is(err, admin.ErrNotFound) {
-		return fallBackToCounts(cmd, c, f, err, false, done)
-	}
 	if err != nil {
 		return err
 	}

@@ -97,7 +97,7 @@ func progressText(s admin.BalanceStatus, left time.Duration) string {
 	return text
 }
 
-// WriteBalance adds a running or incomplete balance to cluster info. Earlier releases have none.
+// WriteBalance adds a running or incomplete balance to cluster info.
 func WriteBalance(ctx context.Context, w io.Writer, c *admin.Client) {
 	ctx, cancel := context.WithTimeout(ctx, clusterStatusTimeout)
 	defer cancel()

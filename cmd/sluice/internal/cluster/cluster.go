@@ -43,7 +43,7 @@ func Write(w io.Writer, s admin.ClusterStatus) error {
 	}
 	if len(s.Moves) > 0 {
 		_, _ = fmt.Fprintf(w, "\n%s being reassigned:\n", plural.Count(len(s.Moves), "partition"))
-		if err := writeMoves(w, "table", s.Moves); err != nil {
+		if err := writeMoves(w, s.Moves); err != nil {
 			return err
 		}
 	}
@@ -61,12 +61,12 @@ func Write(w io.Writer, s admin.ClusterStatus) error {
 	return nil
 }
 
-func writeMoves(w io.Writer, form string, moves []admin.Move) error {
+func writeMoves(w io.Writer, moves []admin.Move) error {
 	var rows [][]string
 	for _, m := range moves {
 		rows = append(rows, []string{m.String(), cli.OrDash(kafkaclient.Numbers(m.From)), cli.OrDash(kafkaclient.Numbers(m.To))})
 	}
-	return cli.TableOrJSON(w, form, moves, "PARTITION FROM TO", rows)
+	return cli.Table(w, "PARTITION FROM TO", rows)
 }
 
 // awaitMoves waits until left says that nothing is left, and shows how far it is.
@@ -164,20 +164,4 @@ func Add(cmd *cobra.Command, c *admin.Client, node string, f BalanceFlags) error
 		return err
 	}
 	return Balance(cmd, c, f, fmt.Sprintf("node %s has joined", node))
-}
-
-// balanceCounts is for clusters with nodes of earlier releases.
-func balanceCounts(cmd *cobra.Command, c *admin.Client, form string, wait time.Duration, dry bool, done string) error {
-	moves, err := c.Balance(cmd.Context(), dry)
-	if err != nil {
-		return err
-	}
-	if dry {
-		return writeMoves(cmd.OutOrStdout(), form, moves)
-	}
-	moved, err := awaitBalance(cmd, c, wait, moves)
-	if err != nil || wait == 0 {
-		return err
-	}
-	return cli.Did(cmd, form, map[string]any{"moved": moved}, "%s: %s moved", done, plural.Count(moved, "partition"))
 }

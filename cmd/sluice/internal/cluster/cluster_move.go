@@ -83,11 +83,8 @@ func confirmMoves(ctx context.Context, c *admin.Client, moves []admin.Move) erro
 
 func arrived(topics []admin.TopicStatus, m admin.Move) bool {
 	at := slices.IndexFunc(topics, func(t admin.TopicStatus) bool { return t.Name == m.Topic })
-	switch {
-	case at < 0 || int(m.Partition) >= len(topics[at].Partitions):
+	if at < 0 || int(m.Partition) >= len(topics[at].Assignment) {
 		return false
-	case int(m.Partition) >= len(topics[at].Assignment): // earlier releases report only the count
-		return topics[at].Partitions[m.Partition].Replicas == len(m.To)
 	}
 	return slices.Equal(topics[at].Assignment[m.Partition], m.To)
 }

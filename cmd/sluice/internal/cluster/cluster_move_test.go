@@ -24,11 +24,10 @@ func TestAReassignmentSucceedsOnlyIfItsReplicasHaveArrived(t *testing.T) {
 		topics        []admin.TopicStatus
 		moved, scaled bool
 	}{
-		"arrived":            {on(2, 1), true, true},
-		"cancelled":          {on(1), false, false},
-		"replaced":           {on(2, 3), false, true},
-		"deleted":            {nil, false, false},
-		"an earlier release": {[]admin.TopicStatus{{Name: "t", Partitions: []admin.PartitionStatus{{Replicas: 2}}}}, true, true},
+		"arrived":   {on(2, 1), true, true},
+		"cancelled": {on(1), false, false},
+		"replaced":  {on(2, 3), false, true},
+		"deleted":   {nil, false, false},
 	} {
 		answers := map[string]any{
 			"/api/v1/cluster": admin.ClusterStatus{Nodes: []admin.ClusterNode{{Number: 1, Name: "n1"}, {Number: 2, Name: "n2"}}},

@@ -11,7 +11,7 @@ import (
 )
 
 // WriteFaults lists the cluster's injected faults, which may explain its state. It is
-// silent about a node that cannot tell, such as one of an older version.
+// silent about a node that does not answer.
 func WriteFaults(ctx context.Context, w io.Writer, c *admin.Client) {
 	ctx, cancel := context.WithTimeout(ctx, clusterStatusTimeout)
 	defer cancel()

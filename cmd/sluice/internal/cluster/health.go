@@ -59,7 +59,7 @@ func Health(cmd *cobra.Command, c *admin.Client, form string, wait time.Duration
 	if r.NextMayStop { // else a node may be slow to answer
 		ctx, cancel := context.WithTimeout(cmd.Context(), clusterStatusTimeout)
 		defer cancel()
-		hosts, _ := c.Fleet(ctx, admin.FleetQuery{}) // an earlier release has no fleet
+		hosts, _ := c.Fleet(ctx, admin.FleetQuery{}) // warnings are best effort
 		r.Warnings = append(r.Warnings, hosts.Warnings()...)
 		for _, w := range tierWarnings(ctx, c) {
 			r.Warnings = append(r.Warnings, topologies.Redact(w))

@@ -21,11 +21,8 @@ func currentReplicas(ctx context.Context, c *admin.Client) (replicaCounts, error
 	}
 	counts := replicaCounts{}
 	for _, t := range s.Kafka.Topics {
-		for n, p := range t.Partitions {
-			if n < len(t.Assignment) { // without a third voter; earlier releases report only the count
-				p.Replicas = len(t.Assignment[n])
-			}
-			counts[t.Name] = append(counts[t.Name], p.Replicas)
+		for _, replicas := range t.Assignment { // without a third voter
+			counts[t.Name] = append(counts[t.Name], len(replicas))
 		}
 	}
 	return counts, nil

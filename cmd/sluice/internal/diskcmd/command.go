@@ -3,7 +3,6 @@ package diskcmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -105,7 +104,7 @@ func withDisk(cmd *cobra.Command, run func(*admin.Client, admin.Disk) error) fun
 func findDisk(ctx context.Context, c *admin.Client, dir string) (admin.Disk, error) {
 	list, err := c.LocalDisks(ctx)
 	if err != nil {
-		return admin.Disk{}, explainOlderRelease(err)
+		return admin.Disk{}, err
 	}
 	var node string
 	var dirs []string
@@ -116,14 +115,6 @@ func findDisk(ctx context.Context, c *admin.Client, dir string) (admin.Disk, err
 		node, dirs = disk.Node, append(dirs, disk.Dir)
 	}
 	return admin.Disk{}, fmt.Errorf("%s is not a disk of %s, which has %s; name another node with --node", dir, node, strings.Join(dirs, ", "))
-}
-
-// explainOlderRelease tells an unknown route from an unknown node, which has the same status.
-func explainOlderRelease(err error) error {
-	if errors.Is(err, admin.ErrNotFound) && strings.Contains(err.Error(), "/api/v1/disks") {
-		return errors.New("the node runs an older release, which uses one disk; upgrade it")
-	}
-	return err
 }
 
 func newMoved() *cobra.Command {

@@ -36,7 +36,7 @@ disks. If a node does not answer, the others are listed and the exit code is 1.`
 		}
 		list, err := read(cmd.Context())
 		if err != nil {
-			return explainOlderRelease(err)
+			return err
 		}
 		err = writeList(cmd.OutOrStdout(), *form, list)
 		for _, name := range slices.Sorted(maps.Keys(list.Unanswered)) {

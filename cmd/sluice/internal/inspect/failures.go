@@ -1,7 +1,6 @@
 package inspect
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -24,9 +23,6 @@ func addFailures(cmd *cobra.Command, c *admin.Client, found []description, names
 		name = names[0]
 	}
 	all, err := c.TopologyFailures(cmd.Context(), name)
-	if errors.Is(err, admin.ErrNotFound) {
-		err = errors.New("the node is of an earlier release")
-	}
 	if err != nil {
 		cmd.PrintErrln("warning: failures on other nodes and hosts are left out:", terminal.Escape(err.Error()))
 	}

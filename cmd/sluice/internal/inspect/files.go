@@ -66,7 +66,7 @@ func filesOf(cmd *cobra.Command, c *admin.Client, a agent.Status, limit int) (al
 	for _, s := range a.Sources {
 		if s.Files == nil {
 			if kind, _ := kinds.Lookup(kinds.Source, s.Kind); kind.Has(kinds.ListsFiles) {
-				why := cmp.Or(s.Reason, "it is not running, or its sluice is of an earlier release")
+				why := cmp.Or(s.Reason, "it is not running")
 				cmd.PrintErrln(terminal.Escape(fmt.Sprintf("warning: source %s/%s lists no files: %s", a.Name, s.Name, why)))
 			}
 			continue

@@ -15,7 +15,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
 )
 
-// synonyms are other names of flags, most of them from older releases of Kafka.
+// synonyms are other names of flags, most of them dropped by Kafka.
 var synonyms = map[string]string{
 	"broker-list":           "bootstrap-server",
 	"bootstrap-servers":     "bootstrap-server",
@@ -31,7 +31,7 @@ var synonyms = map[string]string{
 	"reader-property":       "property",
 }
 
-// obsolete are flags of older releases that select what is now the only behavior.
+// obsolete are flags that Kafka has dropped; they select what is the only behavior.
 var obsolete = []string{"new-consumer", "new-producer", "force"}
 
 // remedies are for the flags of Kafka's tools that these lack.
@@ -205,7 +205,7 @@ func abbreviated(flags *pflag.FlagSet, prefix string) []string {
 	return slices.Sorted(maps.Keys(matches))
 }
 
-// warnOfRepeatedFlags does not refuse as Kafka does, because earlier releases took the last value.
+// warnOfRepeatedFlags does not refuse as Kafka does, because scripts may rely on the last value being taken.
 func warnOfRepeatedFlags(cmd *cobra.Command, args []string, notes io.Writer) {
 	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
 		given := slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return !strings.HasPrefix(arg, "--"+flag.Name+"=") })
@@ -216,7 +216,7 @@ func warnOfRepeatedFlags(cmd *cobra.Command, args []string, notes io.Writer) {
 	})
 }
 
-// setNumber sets property from a flag. Earlier releases accepted any value.
+// setNumber sets property from a flag. It ignores a bad value with a warning, so that a script goes on.
 func setNumber(cmd *cobra.Command, broker *kafkaclient.BrokerFlags, flag, property string) {
 	value := cmd.Flags().Lookup(flag).Value.String()
 	if _, err := strconv.ParseUint(value, 10, 63); err != nil {

@@ -78,7 +78,7 @@ func newKafkaDelegationTokens() *cobra.Command {
 
 // tokenRemedies stand in for the error messages that these APIs lack.
 var tokenRemedies = map[*kerr.Error]string{
-	kerr.DelegationTokenAuthDisabled:        "every node must run a version with tokens, and have --delegation-token-key-file or delegation.token.secret.key",
+	kerr.DelegationTokenAuthDisabled:        "every node must have --delegation-token-key-file or delegation.token.secret.key",
 	kerr.DelegationTokenRequestNotAllowed:   "log in by SASL or with a certificate, and not with a token; see --command-config",
 	kerr.DelegationTokenAuthorizationFailed: "a token for another owner needs the ACL CreateTokens on that user",
 	kerr.DelegationTokenOwnerMismatch:       "log in as the token's owner or as one of its renewers",

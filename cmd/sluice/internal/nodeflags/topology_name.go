@@ -42,11 +42,7 @@ func (f *DefinitionFlags) ReadFor(cmd *cobra.Command, c *admin.Client, paths ...
 	case !found:
 		return d, err
 	case declared != "":
-		// Earlier releases ignored the declared name. Two names would be two topologies.
-		if deployed.DeclaredName() == declared {
-			cmd.PrintErrf("note: %s is deployed as %s, and keeps that name; to rename it, run sluice undeploy %[2]s and deploy it again\n", declared, base)
-			d.Name = base
-		}
+		keepDeployedName(cmd, &d, deployed, base)
 	case slices.Equal(deployed.Files, d.Files):
 		d.Paths = deployed.Paths // another checkout is no new version
 	case !sameFiles(deployed.Paths, d.Paths) && !related(deployed, d):

@@ -40,8 +40,8 @@ func newMerge() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "merge AGENT SINK COLUMN",
 		Short: "Move a field's values from NAME_2 and _unknown into its column",
-		Long: `Earlier releases put a value that did not fit its column into a second column, such as amount_2,
-or into _unknown. This moves those values into the column, widens it as they need, and drops the
+		Long: `A table may have values that did not fit their column in a second column, such as amount_2,
+or in _unknown. This moves those values into the column, widens it as they need, and drops the
 second columns. COLUMN is the column or one of its second columns, with dots within a struct.
 
 The sink must be running. It rewrites the files of each of its tables that has the column, and its

@@ -58,7 +58,7 @@ partition, offset and timestamp.`,
 		if err != nil {
 			return err
 		}
-		if o.node != "" { // an older node has no fleet, and the tap reports any other error
+		if o.node != "" { // the tap reports any error
 			if found, _ := c.Fleet(cmd.Context(), admin.FleetQuery{Name: o.node}); len(found.Hosts) > 0 {
 				c, o.node, o.onHost = c.On(o.node), "", true
 			}

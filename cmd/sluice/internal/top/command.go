@@ -3,7 +3,6 @@ package top
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -72,7 +71,7 @@ If the node goes away, top says so and reconnects.`,
 		defer cancel()
 		first, updates, err := watch(ctx, *interval, func(ctx context.Context) (admin.Overview, error) { return c.Overview(ctx, query) })
 		if err != nil {
-			return explain(err)
+			return err
 		}
 		out := cmd.OutOrStdout()
 		if screen, ok := out.(*os.File); ok && *form == "table" && *count == 0 && isInteractive(os.Stdin, screen) {
@@ -82,13 +81,6 @@ If the node goes away, top says so and reconnects.`,
 		return p.run(ctx, *count, first, updates)
 	}
 	return cmd
-}
-
-func explain(err error) error {
-	if errors.Is(err, admin.ErrNotFound) {
-		return fmt.Errorf("%w: the node runs a version without sluice top; choose another with --server", err)
-	}
-	return err
 }
 
 // selection is what the user has chosen to see.

@@ -129,7 +129,7 @@ func (r *NewRecord) Produce(ctx context.Context, client *kgo.Client) (*ProducedR
 		return nil, fmt.Errorf("no acknowledgement after %v; the record may still be written: %w", produceTimeout, err)
 	case errors.Is(err, kgo.ErrRecordRetries):
 		return nil, localclient.Reword(kerr.LeaderNotAvailable,
-			"the leader of partition %d did not acknowledge the record, which may still be written: it is down, has just changed, or runs an older version", out.Partition)
+			"the leader of partition %d did not acknowledge the record, which may still be written: it is down, or has just changed", out.Partition)
 	default:
 		return nil, err
 	}

@@ -1,5 +1,5 @@
 // The files of a source on one node or host, and what is unread.
-import { ApiError, get } from '../../lib/api.js';
+import { get } from '../../lib/api.js';
 import { h } from '../../lib/dom.js';
 import { ago, bytes, count, dateTime, plural } from '../../lib/format.js';
 import { watch } from '../../lib/poll.js';
@@ -47,9 +47,8 @@ export function sourceFiles(path, signal, redraw) {
     if (!shown || (!shown.unreadBytes && matters)) follow(behind.node);
     const { data, error, refresh } = poller;
     const totals = data?.listed && h('span', { class: 'muted' }, summaryOf(data));
-    const tooOld = error instanceof ApiError && error.message.startsWith('GET /api/v1/component/files');
     return panel(`Files on ${node}`, { key: 'files', actions: totals },
-      tooOld ? h('p', { class: 'empty' }, `Upgrade sluice on ${node} to see its files.`) : errorState(error, refresh),
+      errorState(error, refresh),
       data?.emptyGroups && notice('info', `File groups that match no file: ${data.emptyGroups.join(', ')}`),
       data ? fileTable(data, offset, turnTo) : !error && loading());
   }

@@ -12,7 +12,6 @@ export function watchDisks(node, { signal, draw }) {
   let list;
   /** @type {unknown} */
   let error;
-  // The cluster's list also has the nodes of older releases.
   const poller = poll(async (request) => {
     list = await get('/api/v1/disks', {}, { signal: request });
     error = undefined;
