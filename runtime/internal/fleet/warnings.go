@@ -2,7 +2,9 @@ package fleet
 
 import (
 	"fmt"
+	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/sluicehq/sluice/internal/text/plural"
@@ -52,4 +54,44 @@ func (s *Service) Warnings() []string {
 		}
 	}
 	return f.Warnings()
+}
+
+const maxRefusals = 100 // that a node remembers
+
+// refusals are the hosts that a node has lately turned away, although they may belong to the
+// fleet. Those that have joined before retry several times within SilentAfter.
+type refusals struct {
+	mu     sync.Mutex
+	byName map[string]refusal
+}
+
+type refusal struct {
+	RefusedHost
+	at time.Time
+}
+
+func (r *refusals) note(l login, reason string, now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.expire(now)
+	if r.byName == nil {
+		r.byName = map[string]refusal{}
+	}
+	if _, known := r.byName[l.name]; known || len(r.byName) < maxRefusals && CheckHostName(l.name) == nil {
+		r.byName[l.name] = refusal{RefusedHost{l.name, l.address, reason}, now}
+	}
+}
+
+func (r *refusals) list(now time.Time) (hosts []RefusedHost) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.expire(now)
+	for _, refused := range r.byName {
+		hosts = append(hosts, refused.RefusedHost)
+	}
+	return hosts
+}
+
+func (r *refusals) expire(now time.Time) {
+	maps.DeleteFunc(r.byName, func(_ string, refused refusal) bool { return now.Sub(refused.at) >= SilentAfter })
 }

@@ -1,9 +1,11 @@
 package edge
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"net/url"
 	"path/filepath"
 	"regexp"
@@ -12,6 +14,8 @@ import (
 
 	"github.com/sluicehq/sluice/internal/java/jaas"
 	"github.com/sluicehq/sluice/internal/text/textfile"
+	"github.com/sluicehq/sluice/runtime/deploy"
+	"github.com/sluicehq/sluice/runtime/internal/fleet"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/flume"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -234,4 +238,21 @@ func resolve(path string) string {
 		return filepath.Join(resolve(parent), filepath.Base(path))
 	}
 	return path
+}
+
+// maxPrecheckBytes is above the largest release with its labels.
+const maxPrecheckBytes = 1 << 20
+
+// ServePrecheck answers a request to fleet.PrecheckPath on the host of that name. It starts nothing.
+func ServePrecheck(w http.ResponseWriter, r *http.Request, host string, deployments *deploy.Deployments) {
+	var q fleet.Precheck
+	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxPrecheckBytes)).Decode(&q); err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	refusal := ""
+	if _, _, err := deployments.Plan(revision{q.Assignment, q.Labels}.definition(host)); err != nil {
+		refusal = explain(err)
+	}
+	_ = json.NewEncoder(w).Encode(refusal) // the node notices
 }
