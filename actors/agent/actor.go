@@ -1,24 +1,26 @@
-// Package agent is what a node runs of an agent: an actor that supervises its
-// channels, sinks and sources, and the Agent that builds them from a topology
-// and changes them to another one.
+// Package agent runs one Flume agent: its sources, channels and sinks under one supervisor, with the
+// ledger that says where every event went.
+//
+// [Agent] makes one change at a time. Its builder starts components and its stopper ends them.
+// [Components] holds those that run, and [Reporter] reads their counts.
 package agent
 
 import (
 	"github.com/asynkron/protoactor-go/actor"
 )
 
-// Actor is the supervisor of an agent's parts. It does nothing else: the Agent
+// Actor is the supervisor of an agent's components. It does nothing else: the Agent
 // tells it what to spawn.
 type Actor struct {
-	lives   *int
-	rebuild func() // its parts died with it
+	starts  *int
+	rebuild func() // its components died with it
 }
 
 // Receive is the table of contents of the actor.
 func (a *Actor) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *actor.Started:
-		if *a.lives++; *a.lives > 1 {
+		if *a.starts++; *a.starts > 1 {
 			a.rebuild()
 		}
 	case Spawn:

@@ -132,7 +132,7 @@ func TestAChannelKeepsWhatItHoldsOverAReloadOfItsSink(t *testing.T) {
 	}
 	g := start(t, n, defined(t, filepath.Join(dir, "blocked", "out"), ""))
 	defer stop(g)
-	held := func() int64 { return g.Status().Channels[0].Size }
+	held := func() int64 { return g.Report.Status().Channels[0].Size }
 	n.Until("the channel holds everything", func() bool { return held() == 500 })
 
 	before, err := n.Tree.Get("agent/a1/channel/c1")
@@ -152,7 +152,7 @@ func TestAChannelKeepsWhatItHoldsOverAReloadOfItsSink(t *testing.T) {
 	if err != nil || !after.Since.Equal(before.Since) || after.Restarts != 0 {
 		t.Errorf("the channel is not the same any more: %+v, was %+v (%v)", after, before, err)
 	}
-	s := g.Status()
+	s := g.Report.Status()
 	if s.Channels[0].PutSuccess != 500 || s.Sources[0].Counts.EventReceived != 500 || s.Ledger.Unaccounted != 0 {
 		t.Errorf("counters do not go on: %+v", s)
 	}
@@ -182,7 +182,7 @@ a1.sources.r2.channels = c1
 	defer n.Close()
 	g := start(t, n, tailing("blocked/out", "10"))
 	defer stop(g)
-	n.Until("the channel holds everything", func() bool { return g.Status().Channels[0].Size == 100 })
+	n.Until("the channel holds everything", func() bool { return g.Report.Status().Channels[0].Size == 100 })
 	for _, batch := range []string{"20", "30"} {
 		if err := g.Apply(t.Context(), tailing("blocked/out", batch)); err != nil {
 			t.Fatal(err)
@@ -196,7 +196,9 @@ a1.sources.r2.channels = c1
 		t.Fatal(err)
 	}
 	text("log", "the last\n")
-	n.Until("the last line is delivered", func() bool { return lines(t, filepath.Join(dir, "out")) > 100 && g.Status().Channels[0].Size == 0 })
+	n.Until("the last line is delivered", func() bool {
+		return lines(t, filepath.Join(dir, "out")) > 100 && g.Report.Status().Channels[0].Size == 0
+	})
 	if got := lines(t, filepath.Join(dir, "out")); got != 101 {
 		t.Errorf("%d lines delivered, want 101", got)
 	}
@@ -255,7 +257,7 @@ func TestStopDrainsMemoryChannels(t *testing.T) {
 	n := channeltest.Open(t, filepath.Join(dir, "data"))
 	defer n.Close()
 	g := start(t, n, defined(t, filepath.Join(dir, "out"), ""))
-	n.Until("the source has read", func() bool { return g.Status().Sources[0].Counts.EventAccepted == 500 })
+	n.Until("the source has read", func() bool { return g.Report.Status().Sources[0].Counts.EventAccepted == 500 })
 	stop(g)
 	if got := lines(t, filepath.Join(dir, "out")); got != 500 {
 		t.Errorf("%d records delivered, want 500", got)
@@ -273,7 +275,7 @@ func TestAnAgentSaysHowItIsWhileItChanges(t *testing.T) {
 	defer n.Close()
 	out := filepath.Join(dir, "blocked", "out")
 	g := start(t, n, defined(t, out, ""))
-	n.Until("the channel holds everything", func() bool { return g.Status().Channels[0].Size == 500 })
+	n.Until("the channel holds everything", func() bool { return g.Report.Status().Channels[0].Size == 500 })
 	ctx, cancel := context.WithCancel(t.Context())
 	applied := make(chan error)
 	go func() { applied <- g.Apply(ctx, defined(t, out, "a1.channels.c1.type = file")) }()
@@ -281,7 +283,7 @@ func TestAnAgentSaysHowItIsWhileItChanges(t *testing.T) {
 		_, err := n.Tree.Get("agent/a1/source/r1")
 		return err != nil
 	})
-	s := g.Status()
+	s := g.Report.Status()
 	if len(s.Channels) != 1 || s.Channels[0].Kind != "memory" || s.Channels[0].Size != 500 {
 		t.Errorf("got %+v, want the memory channel that is still waited for", s.Channels)
 	}

@@ -24,9 +24,9 @@ func TestTheRareChannelsRunAsTheCommonOnes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		w.node.Until("the channel is full", func() bool { return g.Status().Channels[0].Size == 7 })
+		w.node.Until("the channel is full", func() bool { return g.Report.Status().Channels[0].Size == 7 })
 		_, pinned := a.Pinned()
-		if c := g.Status().Channels[0]; c.Durable != durable || pinned != durable || c.Capacity != 7 {
+		if c := g.Report.Status().Channels[0]; c.Durable != durable || pinned != durable || c.Capacity != 7 {
 			t.Errorf("%s: got %+v, pinned %v", channel, c, pinned)
 		}
 		w.stop(g)

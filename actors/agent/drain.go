@@ -4,11 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	deadletterfile "github.com/sluicehq/sluice/actors/internal/deadletter"
+	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/internal/pipeline/stopreport"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -30,51 +34,39 @@ const (
 	overtimeMax = inputMin + lettersMax + 2*time.Second
 )
 
-// Drain is the part of Stop that waits for destinations, for a node that stops. Sinks deliver until
-// ctx ends, and may store their state until grace does. Sources that listen for senders and store
-// their events durably go on until Stop; serving reports whether there are any. alone says that no
-// other node could run the agent.
-func (g *Agent) Drain(ctx, grace context.Context, alone bool) (serving bool) {
-	g.mu.Lock()
-	g.leftBehind = fmt.Errorf("agent %s did not stop within --drain; any events in its memory channels are lost", g.name) // until Stop knows better
-	if end, bounded := grace.Deadline(); bounded && g.holdsInput() {
-		g.emptiedBy = end.Add(overtimeMax)
-	}
-	g.mu.Unlock()
-	g.stopWatchingRemoved()
-	g.changing.Lock()
-	defer g.changing.Unlock()
-	sources, sinks, channels := g.halt()
-	ending, kept := map[string]sourcePart{}, map[string]sourcePart{}
+// drain stops the sinks, and the sources that cannot go on without them: see Agent.Drain.
+func (st *stopper) drain(ctx, grace context.Context, alone bool) (serving bool) {
+	sources, sinks, channels := st.running.halt()
+	ending, kept := map[string]runningSource{}, map[string]runningSource{}
 	for name, p := range sources {
-		if g.servesWhileDraining(name, channels, alone) && !hasBacklog(p, channels) {
+		if st.running.servesWhileDraining(name, channels, alone) && !hasBacklog(p, channels) {
 			kept[name] = p
 		} else {
 			ending[name] = p
 		}
 	}
 	ended := make(chan struct{})
-	g.endedInDrain = ended
-	task.Go(task.Logged(g.env.Log, "shutdown"), func() {
+	st.endedInDrain = ended
+	task.Go(task.Logged(st.env.Log, "shutdown"), func() {
 		defer close(ended)
-		g.lostInDrain = g.endSources(ctx, ending)
+		st.lostInDrain = st.endSources(ctx, ending)
 	})
 	_ = task.Wait(ctx, ended) // a late source must not cost the sinks their time to commit
-	g.drainBeforeExit(ctx, channels, sinks)
-	g.endSinks(ctx, grace, sinks)
-	g.afterDrain = kept
+	st.drainBeforeExit(ctx, channels, sinks)
+	st.endSinks(ctx, grace, sinks)
+	st.afterDrain = kept
 	return len(kept) > 0
 }
 
 // holdsInput reports whether the agent may have events only in its memory, sockets or pipes. Under mu.
-func (g *Agent) holdsInput() bool {
-	for _, p := range g.sources {
+func (cs *Components) holdsInput() bool {
+	for _, p := range cs.sources {
 		if unacknowledged(p) {
 			return true
 		}
 	}
-	for name, p := range g.channels {
-		if g.hasOnlyCopy(name, p) {
+	for name, p := range cs.channels {
+		if cs.hasOnlyCopy(name, p) {
 			return true
 		}
 	}
@@ -82,8 +74,8 @@ func (g *Agent) holdsInput() bool {
 }
 
 // servesWhileDraining holds for a source whose senders have no other place to go, and lose nothing here.
-func (g *Agent) servesWhileDraining(source string, channels map[string]channelPart, alone bool) bool {
-	a := g.Definition()
+func (cs *Components) servesWhileDraining(source string, channels map[string]runningChannel, alone bool) bool {
+	a := cs.Definition()
 	unsafe := func(name string) bool {
 		c, _ := a.Channel(name)
 		stays := c.Kind.Has(kinds.PinsAgent) || alone && c.Kind.Has(kinds.NeedsBroker)
@@ -98,7 +90,7 @@ func (g *Agent) servesWhileDraining(source string, channels map[string]channelPa
 }
 
 // hasBacklog reports whether input piles up in a source's sockets. Stop has too little time to read it.
-func hasBacklog(p sourcePart, channels map[string]channelPart) bool {
+func hasBacklog(p runningSource, channels map[string]runningChannel) bool {
 	full := func(name string) bool {
 		s, err := channels[name].inspect()
 		return err != nil || s.Waiting > 0
@@ -106,34 +98,23 @@ func hasBacklog(p sourcePart, channels map[string]channelPart) bool {
 	return unacknowledged(p) && (p.spec.Paused.Load() || slices.ContainsFunc(p.to, full))
 }
 
-// halt keeps the components from being restarted, and returns them.
-func (g *Agent) halt() (map[string]sourcePart, map[string]sinkPart, map[string]channelPart) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.halted = true
-	for _, p := range g.sinks {
-		p.ref.SuspendLinger() // for good
-	}
-	return g.sources, g.sinks, g.channels
-}
-
 // endSources returns an error if the sources lose input as they stop, or make dead letters of it.
-func (g *Agent) endSources(ctx context.Context, sources map[string]sourcePart) error {
+func (st *stopper) endSources(ctx context.Context, sources map[string]runningSource) error {
 	var lost, letters atomic.Int64
 	var wait task.Group
 	for _, p := range sources {
 		wait.Start(func() {
-			events, _ := g.endSource(ctx, p) // it ends with the agent's actor at the latest
+			events, _ := st.endSource(ctx, p) // it ends with the agent's actor at the latest
 			lost.Add(events)
 			letters.Add(lettersAtStop(p))
 		})
 	}
 	wait.Wait()
-	return g.inputLeft(lost.Load(), letters.Load())
+	return st.inputLeft(lost.Load(), letters.Load())
 }
 
 // endSource returns a lower bound of the events that the source loses as it stops.
-func (g *Agent) endSource(ctx context.Context, p sourcePart) (lost int64, err error) {
+func (st *stopper) endSource(ctx context.Context, p runningSource) (lost int64, err error) {
 	before, began := p.ref.Counters().Lost.Load(), time.Now()
 	cutOff := false
 	halt := func(bounded context.Context) error {
@@ -151,24 +132,24 @@ func (g *Agent) endSource(ctx context.Context, p sourcePart) (lost int64, err er
 	if end, bounded := ctx.Deadline(); bounded && unacknowledged(p) {
 		limit = max(limit, time.Until(end)/2) // so that a longer --drain saves a larger backlog
 	}
-	err = g.endWithin(ctx, limit, halt, p.ref.PID())
+	err = st.endWithin(ctx, limit, halt, p.ref.PID())
 	if cutOff {
-		ended := err == nil && g.awaitLetters(ctx, p)
+		ended := err == nil && st.awaitLetters(ctx, p)
 		lost = p.ref.Counters().Lost.Load() - before
 		if !ended { // it has yet to count these
 			lost += p.ref.Tally().Held
 		}
 	}
 	if lost > 0 {
-		g.env.Log.Error("source stopped before it had stored its input; at least these events are lost", "agent", g.name, "source", p.ref.Name(), "events", lost)
+		st.env.Log.Error("source stopped before it had stored its input; at least these events are lost", "agent", st.env.name, "source", p.ref.Name(), "events", lost)
 	}
 	return lost, err
 }
 
 // awaitLetters reports whether the run of a source whose actor has stopped ends in time.
-func (g *Agent) awaitLetters(ctx context.Context, p sourcePart) bool {
+func (st *stopper) awaitLetters(ctx context.Context, p runningSource) bool {
 	ended := make(chan struct{})
-	task.Go(task.Logged(g.env.Log, "shutdown"), func() {
+	task.Go(task.Logged(st.env.Log, "shutdown"), func() {
 		defer close(ended)
 		p.spec.AwaitRun()
 	})
@@ -179,7 +160,7 @@ func (g *Agent) awaitLetters(ctx context.Context, p sourcePart) bool {
 }
 
 // unacknowledged reports whether a source's input is neither resent nor read again.
-func unacknowledged(p sourcePart) bool {
+func unacknowledged(p runningSource) bool {
 	switch p.kind {
 	case "exec", "syslogtcp", "multiport_syslogtcp", "syslogudp", "netcatudp":
 		return true
@@ -189,21 +170,21 @@ func unacknowledged(p sourcePart) bool {
 	return false
 }
 
-func lettersAtStop(p sourcePart) int64 { return p.ref.DeadLetters()[deadletterfile.CodeStopped] }
+func lettersAtStop(p runningSource) int64 { return p.ref.DeadLetters()[deadletterfile.CodeStopped] }
 
 // inputLeft describes the events that stopping sources could not put into their channels.
-func (g *Agent) inputLeft(lost, letters int64) (left error) {
+func (st *stopper) inputLeft(lost, letters int64) (left error) {
 	if letters > 0 {
-		left = stopreport.DeadLettersError(fmt.Sprintf("%d events did not reach a channel of agent %s, and are dead letters; send them with sluice dlq redrive", letters, g.name))
+		left = stopreport.DeadLettersError(fmt.Sprintf("%d events did not reach a channel of agent %s, and are dead letters; send them with sluice dlq redrive", letters, st.env.name))
 	}
 	if lost > 0 {
-		text := fmt.Sprintf("the sources of agent %s lost at least %d events as they stopped; stop their senders first, and check their channels", g.name, lost)
+		text := fmt.Sprintf("the sources of agent %s lost at least %d events as they stopped; stop their senders first, and check their channels", st.env.name, lost)
 		left = errors.Join(left, stopreport.LostError(text))
 	}
 	return left
 }
 
-func (g *Agent) endSinks(ctx, grace context.Context, sinks map[string]sinkPart) {
+func (st *stopper) endSinks(ctx, grace context.Context, sinks map[string]runningSink) {
 	// When one sink has used up ctx, or nearly, the others must still commit what they have delivered.
 	halting := ctx
 	if end, bounded := grace.Deadline(); bounded {
@@ -217,10 +198,10 @@ func (g *Agent) endSinks(ctx, grace context.Context, sinks map[string]sinkPart) 
 	for _, p := range sinks {
 		wait.Start(func() {
 			halt := p.ref.Halt
-			if g.drainUploads(ctx, grace, p) {
+			if st.drainUploads(ctx, grace, p) {
 				halt = nil
 			}
-			_ = g.end(halting, halt, p.ref.PID())
+			_ = st.end(halting, halt, p.ref.PID())
 		})
 	}
 	wait.Wait()
@@ -230,3 +211,36 @@ func endsWithin(ctx context.Context, limit time.Duration) bool {
 	end, bounded := ctx.Deadline()
 	return ctx.Err() != nil || bounded && time.Until(end) < limit
 }
+
+// lostLines describes the lines of tailed logs that vanished before they were delivered.
+func (st *stopper) lostLines(sources map[string]runningSource) (lost error) {
+	for _, name := range slices.Sorted(maps.Keys(sources)) {
+		if lines := sources[name].ref.LostLines(); lines > 0 {
+			text := fmt.Sprintf("source %s.%s lost about %d lines: their files were deleted or truncated before they were delivered; the log names the files", st.env.name, name, lines)
+			lost = errors.Join(lost, stopreport.LostError(text))
+		}
+	}
+	return lost
+}
+
+// drainUploads halts a sink that stages files, and lets it upload them until the deadline
+// of ctx. It does nothing for another sink.
+func (st *stopper) drainUploads(ctx, grace context.Context, p runningSink) (halted bool) {
+	_, bounded := ctx.Deadline()
+	if !bounded || !slices.ContainsFunc(p.spec.Members, func(m *sink.Member) bool {
+		_, err := os.Stat(filepath.Join(st.env.stagingDir(), m.StateName()))
+		return err == nil && m.Channel.Topic() == nil // another node can finish a topic's files
+	}) {
+		return false
+	}
+	p.ref.Drain(ctx)
+	if p.ref.Halt(ctx) != nil {
+		grace, cancel := context.WithTimeout(grace, uploadGrace)
+		defer cancel()
+		_ = p.ref.Halt(grace) // LeftBehind tells what it could not upload
+	}
+	return true
+}
+
+// uploadGrace is how long a sink has after the drain to abort its uploads and store its state.
+const uploadGrace = 3 * time.Second

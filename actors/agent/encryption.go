@@ -62,13 +62,13 @@ func wantsEncryption(c *topologies.Component) bool {
 
 // checkEncryption refuses a channel that asks for encryption on a node without it. In a
 // dry run it checks that the active key can be read.
-func (g *Agent) checkEncryption(c *topologies.Component) error {
+func (cb *channelBuilder) checkEncryption(c *topologies.Component) error {
 	switch {
 	case !wantsEncryption(c):
 		return nil
-	case g.env.Store == nil:
+	case cb.env.Store == nil:
 		return addChannelKeys(encryption.NewKeyring(""), c.Settings, false)
-	case g.env.Store.Cipher() == nil:
+	case cb.env.Store.Cipher() == nil:
 		return encryption.KeyErrorf("it has encryption.* properties, and this node's store is not encrypted: " +
 			"start a node on a new data directory with this file or with --encryption-key-file; docs/secure/encryption.md says how to convert a store")
 	}

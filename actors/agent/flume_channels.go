@@ -135,8 +135,8 @@ func importCommand(a *topologies.Agent, dir string) string {
 }
 
 // warnOfFlumeBacklogs logs FlumeBacklogs at each start and reload.
-func (g *Agent) warnOfFlumeBacklogs(a *topologies.Agent) {
-	for _, f := range FlumeBacklogs(a, g.env.Dir) {
-		g.env.Log.Warn(f.Message+"; "+f.Hint, "agent", g.name, "code", f.Code)
+func (sc *scope) warnOfFlumeBacklogs(a *topologies.Agent) {
+	for _, f := range FlumeBacklogs(a, sc.Dir) {
+		sc.Log.Warn(f.Message+"; "+f.Hint, "agent", sc.name, "code", f.Code)
 	}
 }

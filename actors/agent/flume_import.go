@@ -213,15 +213,15 @@ func (im *importer) load(ctx context.Context, c *topologies.Component, backlog *
 	if r.Events == 0 {
 		return nil
 	}
-	g := &Agent{name: im.agent, identity: im.identity, env: Env{Log: slog.New(slog.DiscardHandler)}}
+	env := &scope{name: im.agent, identity: im.identity, Env: Env{Log: slog.New(slog.DiscardHandler)}}
 	if !im.DryRun {
 		if err := im.openStore(); err != nil {
 			return err
 		}
-		g.env.Store = im.store
+		env.Store = im.store
 	}
-	spec := g.newChannelSpec(c.Name, c.Identity)
-	if err := channelMakers()[c.Kind.Name](g, c, spec); err != nil {
+	spec := env.newChannelSpec(c.Name, c.Identity)
+	if err := (&channelBuilder{env}).fill(c, spec); err != nil {
 		return err
 	}
 	held := int64(r.Events)

@@ -36,7 +36,7 @@ func filled(t *testing.T, n *channeltest.Node, a *topologies.Agent) (*agent.Agen
 	n.Log = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	a.Sinks = nil
 	g := start(t, n, a)
-	n.Until("the channel holds everything", func() bool { return g.Status().Channels[0].Size == 500 })
+	n.Until("the channel holds everything", func() bool { return g.Report.Status().Channels[0].Size == 500 })
 	return g, log
 }
 
@@ -53,8 +53,8 @@ func TestEventsOfAFileChannelThatIsRenamedStayInTheLedgerUntilItIsBack(t *testin
 	renamed := func() *topologies.Agent { return into(defined(t, out, file), "c2") }
 	held := func(when string) {
 		t.Helper()
-		n.Until("what is new is delivered "+when, func() bool { return g.Status().Ledger.Delivered == 500 })
-		s := g.Status()
+		n.Until("what is new is delivered "+when, func() bool { return g.Report.Status().Ledger.Delivered == 500 })
+		s := g.Report.Status()
 		c := s.Channels[0]
 		if c.Name != "c1" || c.State != agent.Stopped || c.Size != 500 || s.Ledger.Held != 500 || s.Ledger.Unaccounted != 0 {
 			t.Errorf("%s: got %+v and %+v, want c1 stopped with 500 events that are held", when, c, s.Ledger)
@@ -75,7 +75,7 @@ func TestEventsOfAFileChannelThatIsRenamedStayInTheLedgerUntilItIsBack(t *testin
 		t.Fatal(err)
 	}
 	n.Until("everything is delivered", func() bool { return lines(t, out) == 2000 })
-	if s := g.Status(); len(s.Channels) != 1 || s.Channels[0].State != agent.Running {
+	if s := g.Report.Status(); len(s.Channels) != 1 || s.Channels[0].State != agent.Running {
 		t.Errorf("with c1 back: got %+v, want it alone", s.Channels)
 	}
 }
@@ -87,7 +87,7 @@ func TestEventsLostWithAMemoryChannelAreInTheLedger(t *testing.T) {
 	n := channeltest.Open(t, filepath.Join(dir, "data"))
 	defer n.Close()
 	g, log := filled(t, n, defined(t, dir, ""))
-	if got := g.Holds("c1"); !strings.Contains(got, "500 events") || !strings.Contains(got, "dead letters") {
+	if got := g.Report.Holds("c1"); !strings.Contains(got, "500 events") || !strings.Contains(got, "dead letters") {
 		t.Errorf("before: %q, want that 500 events may become dead letters", got)
 	}
 	if err := os.WriteFile(filepath.Join(n.Dir, "dead-letters"), nil, 0o600); err != nil { // no letter can be written
@@ -96,8 +96,8 @@ func TestEventsLostWithAMemoryChannelAreInTheLedger(t *testing.T) {
 	if err := g.Apply(t.Context(), defined(t, filepath.Join(dir, "out"), "a1.channels.c1.type = file")); err != nil {
 		t.Fatal(err)
 	}
-	n.Until("what is new is delivered", func() bool { return g.Status().Ledger.Delivered == 500 })
-	s := g.Status()
+	n.Until("what is new is delivered", func() bool { return g.Report.Status().Ledger.Delivered == 500 })
+	s := g.Report.Status()
 	if c := s.Channels[1]; c.Name != "c1 (memory)" || c.Ledger.Unaccounted != 500 || s.Ledger.Received != 1000 || s.Ledger.Unaccounted != 500 {
 		t.Errorf("got %+v and %+v, want 500 of 1000 events lost with c1", c, s.Ledger)
 	}
@@ -128,14 +128,14 @@ func TestNoNumberIsLostWithAMemoryChannel(t *testing.T) {
 			if compat {
 				word, dead = "dead letters", 500
 			}
-			if got := g.Holds("c1"); !strings.Contains(got, word) {
+			if got := g.Report.Holds("c1"); !strings.Contains(got, word) {
 				t.Errorf("before: %q, want %q", got, word)
 			}
 			if err := g.Apply(t.Context(), counting("a1.channels.c1.type = file")); err != nil {
 				t.Fatal(err)
 			}
-			n.Until("everything is delivered", func() bool { return g.Status().Ledger.Delivered == 500 })
-			if got := g.Status().Ledger.Unaccounted; got != 0 || letters(t, n, "c1") != dead {
+			n.Until("everything is delivered", func() bool { return g.Report.Status().Ledger.Delivered == 500 })
+			if got := g.Report.Status().Ledger.Unaccounted; got != 0 || letters(t, n, "c1") != dead {
 				t.Errorf("%d events are not accounted for and %d are dead letters, want 0 and %d", got, letters(t, n, "c1"), dead)
 			}
 		})
@@ -163,7 +163,7 @@ a1.sources.r2.channels = c1`)
 		a.SetCompat(compat)
 		g, _ := filled(t, n, a)
 		defer stop(g)
-		if got := g.Holds("c1"); !strings.Contains(got, want) {
+		if got := g.Report.Holds("c1"); !strings.Contains(got, want) {
 			t.Errorf("%s: %q, want %q", reset, got, want)
 		}
 	}
@@ -180,14 +180,14 @@ func TestAnAgentIsRemovedThoughItsSinkCannotDeliver(t *testing.T) {
 		defer func() { n.Close() }()
 		n.Log = slog.New(slog.DiscardHandler)
 		g := start(t, n, defined(t, filepath.Join(dir, "blocked", "out"), ""))
-		n.Until("the channel holds everything", func() bool { return g.Status().Channels[0].Size == 500 })
+		n.Until("the channel holds everything", func() bool { return g.Report.Status().Channels[0].Size == 500 })
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		if g.Remove(ctx); ctx.Err() != nil {
 			t.Error("after an hour it still waits for its memory channel to be empty")
 		}
-		if got := letters(t, n, "k1"); got != 500 || g.LeftBehind() == nil {
-			t.Errorf("%d dead letters, and it reports %v; want 500, reported", got, g.LeftBehind())
+		if got := letters(t, n, "k1"); got != 500 || g.Report.LeftBehind() == nil {
+			t.Errorf("%d dead letters, and it reports %v; want 500, reported", got, g.Report.LeftBehind())
 		}
 	})
 }
@@ -199,7 +199,7 @@ func TestAStopLeavesTimeToWriteDeadLetters(t *testing.T) {
 		defer n.Close()
 		n.Log = slog.New(slog.DiscardHandler)
 		g := start(t, n, defined(t, filepath.Join(os.DevNull, "out"), ""))
-		n.Until("the channel holds everything", func() bool { return g.Status().Channels[0].Size == 500 })
+		n.Until("the channel holds everything", func() bool { return g.Report.Status().Channels[0].Size == 500 })
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		g.Drain(ctx, t.Context(), true)

@@ -108,9 +108,9 @@ func (r *running) numbers(n int, files ...string) (repeats int) {
 				return false
 			}
 		}
-		return r.Status().Channels[0].Size == 0
+		return r.Report.Status().Channels[0].Size == 0
 	})
-	if ledger := r.Status().Ledger; ledger.Unaccounted != 0 {
+	if ledger := r.Report.Status().Ledger; ledger.Unaccounted != 0 {
 		r.t.Errorf("the ledger is %+v", ledger)
 	}
 	return repeats
@@ -129,7 +129,7 @@ func TestBatchesSentAheadOfAFailureArriveOnceAndInOrder(t *testing.T) {
 				sources.r.interceptors.i.type=Plugins$Script sources.r.interceptors.i.drop=n7 sources.r.interceptors.i.faultAt=n290
 				sources.r.interceptors.i.faultFile=DIR/k.fault sinks.k.type=file_roll sinks.k.sink.directory=DIR sinks.k.sink.rollInterval=0
 				sources.r.interceptors.i.fault=`+fault)
-			eventually(t, "all events are delivered", func() bool { return r.Status().Ledger.Delivered >= 749 })
+			eventually(t, "all events are delivered", func() bool { return r.Report.Status().Ledger.Delivered >= 749 })
 			var want strings.Builder
 			for i := range 750 {
 				if i != 7 {
@@ -139,7 +139,7 @@ func TestBatchesSentAheadOfAFailureArriveOnceAndInOrder(t *testing.T) {
 			if got := r.rolled(); got != want.String() {
 				t.Errorf("got %q", got)
 			}
-			if s := r.Status(); s.Ledger.Unaccounted != 0 || s.Sources[0].Dropped["interceptor i"] != 1 {
+			if s := r.Report.Status(); s.Ledger.Unaccounted != 0 || s.Sources[0].Dropped["interceptor i"] != 1 {
 				t.Errorf("the ledger is %+v, with %v dropped", s.Ledger, s.Sources[0].Dropped)
 			}
 			if p := r.part("source/r"); !strings.Contains(p.Stack, "Plugins.misbehave") || p.Restarts != restarts {
@@ -155,8 +155,8 @@ const echoing = `sources.r.type=exec sources.r.shell=/bin/sh,-c sources.r.interc
 
 func TestAnExceptionDoesNotStopASourceThatCannotReadAgain(t *testing.T) {
 	r := runAgent(t, echoing+"sources.r.batchSize=3 sources.r.interceptors.i.password=hunter2 sources.r.command=echo,a;echo,throw;echo,b;sleep,60")
-	eventually(t, "the other events are delivered", func() bool { return r.Status().Ledger.Delivered == 2 })
-	if s := r.Status(); r.rolled() != "a\nb\n" || s.Ledger.Unaccounted != 0 || s.Sources[0].DeadLetters["interceptor i"] != 1 {
+	eventually(t, "the other events are delivered", func() bool { return r.Report.Status().Ledger.Delivered == 2 })
+	if s := r.Report.Status(); r.rolled() != "a\nb\n" || s.Ledger.Unaccounted != 0 || s.Sources[0].DeadLetters["interceptor i"] != 1 {
 		t.Errorf("got %q, with %+v and %+v", r.rolled(), s.Ledger, s.Sources[0])
 	}
 	letters, err := os.ReadFile(filepath.Join(r.node.Dir, "dead-letters", "a", "r.source.jsonl"))
@@ -170,7 +170,7 @@ func TestAnExceptionDoesNotStopASourceThatCannotReadAgain(t *testing.T) {
 
 func TestAStoppingSourceThatCannotReadAgainWaitsForItsInterceptor(t *testing.T) {
 	r := runAgent(t, echoing+"sources.r.batchSize=2 sources.r.command=echo,slow;echo,last;sleep,60")
-	eventually(t, "the source has read", func() bool { return r.Status().Ledger.Received == 2 })
+	eventually(t, "the source has read", func() bool { return r.Report.Status().Ledger.Received == 2 })
 	if r.stop(); r.rolled() != "slow\nlast\n" {
 		t.Errorf("got %q", r.rolled())
 	}
@@ -178,11 +178,11 @@ func TestAStoppingSourceThatCannotReadAgainWaitsForItsInterceptor(t *testing.T) 
 
 func TestWhatAHangingInterceptorHoldsAtAStopBecomesDeadLetters(t *testing.T) {
 	r := runAgent(t, echoing+"sources.r.batchSize=1 sources.r.command=echo,hang;echo,last;sleep,60")
-	eventually(t, "the source has read", func() bool { return r.Status().Ledger.Received == 2 })
+	eventually(t, "the source has read", func() bool { return r.Report.Status().Ledger.Received == 2 })
 	r.stop()
 	letters, err := os.ReadFile(filepath.Join(r.node.Dir, "dead-letters", "a", "r.source.jsonl"))
-	if strings.Count(string(letters), `"stopped"`) != 2 || !strings.HasPrefix(fmt.Sprint(r.LeftBehind()), "2 events did not reach") {
-		t.Errorf("the dead letters are %s (%v), and the stop reports %v", letters, err, r.LeftBehind())
+	if strings.Count(string(letters), `"stopped"`) != 2 || !strings.HasPrefix(fmt.Sprint(r.Report.LeftBehind()), "2 events did not reach") {
+		t.Errorf("the dead letters are %s (%v), and the stop reports %v", letters, err, r.Report.LeftBehind())
 	}
 }
 
@@ -277,7 +277,7 @@ func TestATrickleReachesAJavaSinkInBatches(t *testing.T) {
 		if i == 0 {
 			r.numbers(1, "k") // the JVM has started
 		}
-		eventually(t, "the line is received", func() bool { return int(r.Status().Ledger.Received) > i })
+		eventually(t, "the line is received", func() bool { return int(r.Report.Status().Ledger.Received) > i })
 	}
 	if repeats, batches := r.numbers(60, "k"), strings.Count(r.read("k"), "\n"); repeats > 0 || batches > 15 {
 		t.Errorf("60 events came in %d transactions, with %d repeats", batches, repeats)
@@ -305,7 +305,7 @@ func TestAStoppingSinkKeepsWhatItHasCommitted(t *testing.T) {
 	r := runAgent(t, seq750+writer+"channels.c.type=file sinks.k.size=170 sinks.k.full=true")
 	eventually(t, "four transactions are written", func() bool { return strings.Count(r.read("k"), "\n") == 4 })
 	r.stop()
-	if got := r.Status().Sinks[0].Counts.EventDrainSuccess; got != 4*170 {
+	if got := r.Report.Status().Sinks[0].Counts.EventDrainSuccess; got != 4*170 {
 		t.Errorf("%d events left the channel", got)
 	}
 }
@@ -329,8 +329,8 @@ func TestASourceHearsThatItsChannelIsFull(t *testing.T) {
 		sources.r.type=Plugins$Counter sources.r.count=40 sources.r.notes=DIR/r sources.r.fault=throw`)
 	eventually(t, "the put is refused", func() bool { return strings.HasPrefix(r.read("r"), "ChannelFullException\n") })
 	r.arm("r")
-	eventually(t, "an exception shows in the status", func() bool { return r.Status().Sources[0].State == agent.Backoff })
-	if s := r.Status(); s.Channels[0].Size != 4 || !strings.Contains(s.Sources[0].Reason, "IllegalStateException") {
+	eventually(t, "an exception shows in the status", func() bool { return r.Report.Status().Sources[0].State == agent.Backoff })
+	if s := r.Report.Status(); s.Channels[0].Size != 4 || !strings.Contains(s.Sources[0].Reason, "IllegalStateException") {
 		t.Errorf("the channel holds %d events, and the source says %q", s.Channels[0].Size, s.Sources[0].Reason)
 	}
 }
@@ -338,7 +338,7 @@ func TestASourceHearsThatItsChannelIsFull(t *testing.T) {
 func TestAnEventDrivenSourcePutsWhileItStartsAndStops(t *testing.T) {
 	r := runAgent(t, `sources.r.type=Plugins$Pusher sources.r.interceptors=i sources.r.interceptors.i.type=Plugins$Script
 		sinks.k.type=file_roll sinks.k.sink.directory=DIR sinks.k.sink.rollInterval=0 sinks.k.sink.serializer=header_and_text`)
-	eventually(t, "two events are put", func() bool { return r.Status().Sources[0].Counts.EventAccepted == 2 })
+	eventually(t, "two events are put", func() bool { return r.Report.Status().Sources[0].Counts.EventAccepted == 2 })
 	r.stop()
 	if got, want := r.rolled(), "{via=event} start\n{via=list} direct\n{via=event} stop\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)

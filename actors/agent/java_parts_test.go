@@ -16,7 +16,7 @@ import (
 
 func TestAPluginsOwnCountersShowInTheStatus(t *testing.T) {
 	r := runAgent(t, seq750+writer+"sinks.k.type=Plugins$Counting sinks.k.size=30")
-	eventually(t, "the sink's counter is reported", func() bool { return r.Status().Sinks[0].JavaCounters["SINK.k"]["EventWriteFail"] == "1" })
+	eventually(t, "the sink's counter is reported", func() bool { return r.Report.Status().Sinks[0].JavaCounters["SINK.k"]["EventWriteFail"] == "1" })
 }
 
 // rollingGroup is a group of k, which writes to DIR, and l.
@@ -25,8 +25,8 @@ const rollingGroup = seq750 + `sinks=k,l sinks.k.type=file_roll sinks.k.sink.dir
 
 func (r *running) wantRolledOnce(n int) {
 	r.t.Helper()
-	eventually(r.t, "all events are delivered", func() bool { return r.Status().Ledger.Delivered >= int64(n) })
-	if got, ledger := len(strings.Fields(r.rolled())), r.Status().Ledger; got != n || ledger.Unaccounted != 0 || ledger.Delivered != int64(n) {
+	eventually(r.t, "all events are delivered", func() bool { return r.Report.Status().Ledger.Delivered >= int64(n) })
+	if got, ledger := len(strings.Fields(r.rolled())), r.Report.Status().Ledger; got != n || ledger.Unaccounted != 0 || ledger.Delivered != int64(n) {
 		r.t.Errorf("k has %d events, want %d; the ledger is %+v", got, n, ledger)
 	}
 }
@@ -54,7 +54,7 @@ func TestEventsPassThroughAJavaChannelThatFillsUp(t *testing.T) {
 		channels.c.keep-alive=0 sources.r.batchSize=100 sinks.k.type=file_roll sinks.k.sink.directory=DIR sinks.k.sink.rollInterval=0`)
 	r.wantRolledOnce(749)
 	eventually(t, "the dropped event is accounted for, and the takes are committed", func() bool {
-		s := r.Status()
+		s := r.Report.Status()
 		own := s.Channels[0].JavaCounters
 		return s.Ledger.Dropped == 1 && s.Ledger.Held == 0 && own["CHANNEL.c"]["EventTakeSuccessCount"] == "749"
 	})
@@ -62,7 +62,7 @@ func TestEventsPassThroughAJavaChannelThatFillsUp(t *testing.T) {
 
 func TestEventsThatStayInAJavaChannelAreHeldAndReportedAtTheStop(t *testing.T) {
 	r := runAgent(t, seq750+"channels.c.type=Plugins$Sieve sinks=none")
-	eventually(t, "the events are held", func() bool { return r.Status().Ledger.Held == 750 && r.Status().Channels[0].Size == 750 })
+	eventually(t, "the events are held", func() bool { return r.Report.Status().Ledger.Held == 750 && r.Report.Status().Channels[0].Size == 750 })
 	if r.stop(); !strings.Contains(r.log.String(), "lost unless its class stores them") {
 		t.Errorf("the log is %s", r.log)
 	}
@@ -71,7 +71,7 @@ func TestEventsThatStayInAJavaChannelAreHeldAndReportedAtTheStop(t *testing.T) {
 func TestAJavaChannelThatCannotStartSaysWhy(t *testing.T) {
 	r := runAgent(t, seq750+"channels.c.type=Plugins$Sieve channels.c.transactionCapacity=2000 sinks.k.type=null")
 	eventually(t, "the channel is in backoff", func() bool {
-		c := r.Status().Channels[0]
+		c := r.Report.Status().Channels[0]
 		return c.State == agent.Backoff && strings.Contains(c.Reason, "Transaction Capacity")
 	})
 }
@@ -92,7 +92,7 @@ func TestJavaClassesMakeTheDocumentsAndIndexesOfElasticsearch(t *testing.T) {
 	r := runAgent(t, `sources.r.type=seq sources.r.totalEvents=4 sinks.k.type=elasticsearch sinks.k.indexName=app sinks.k.serializer=Plugins$Document
 		sinks.k.serializer.field=n sinks.k.indexNameBuilder=Plugins$Document sinks.k.hostNames=`+server.URL)
 	eventually(t, "two events are indexed, and two are dead letters", func() bool {
-		ledger := r.Status().Ledger
+		ledger := r.Report.Status().Ledger
 		return ledger.Delivered == 2 && ledger.DeadLettered == 2
 	})
 	mu.Lock()

@@ -29,10 +29,8 @@ const (
 // ends. It returns how many bytes of their files the sources have not read, and an error if
 // one of them cannot tell or has lost input.
 func (g *Agent) Leave(ctx context.Context) (unreadBytes int64, err error) {
-	g.stopWatchingRemoved()
-	g.changing.Lock()
-	defer g.changing.Unlock()
-	sources, sinks, _ := g.halt()
+	defer g.lockForStop()()
+	sources, sinks, _ := g.Components.halt()
 	for _, p := range sinks {
 		p.spec.Paused.Store(false)
 	}
@@ -48,35 +46,32 @@ func (g *Agent) Leave(ctx context.Context) (unreadBytes int64, err error) {
 		}
 		unreadBytes, _ = g.FinishReading(reading)
 	}
-	for _, s := range g.Status().Sources {
+	for _, s := range g.Report.Status().Sources {
 		if s.cannotListFiles() {
 			err = fmt.Errorf("source %s fails, so its files may be unread: %s", s.Name, s.Reason)
 		}
 	}
-	err = errors.Join(err, g.endSources(ctx, sources))
+	err = errors.Join(err, g.stopper.endSources(ctx, sources))
 	for _, name := range slices.Collect(maps.Keys(sources)) {
-		forget(g, g.sources, name)
+		forget(g.Report, g.Components.sources, name)
 	}
-	for g.Deliverable() > 0 && backoff.Sleep(ctx, leavePollEvery) {
+	for g.Report.Deliverable() > 0 && backoff.Sleep(ctx, leavePollEvery) {
 		g.UploadNow()
 	}
 	return unreadBytes, err
 }
 
-// WatchLostInput returns a function that counts the events that the current sources lose from
-// now on, also after they have stopped. What is still in a socket or a pipe is not counted.
-func (g *Agent) WatchLostInput() func() int64 {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	before := map[*api.Counters]int64{}
-	for _, p := range g.sources {
-		before[p.ref.Counters()] = p.ref.Counters().Lost.Load()
+// UploadNow has the sinks close their open files for S3, if the channels are empty.
+func (g *Agent) UploadNow() {
+	g.Components.mu.Lock()
+	defer g.Components.mu.Unlock()
+	if events, err := g.Report.inChannels(); err != nil || events > 0 {
+		return
 	}
-	return func() (events int64) {
-		for counters, was := range before {
-			events += counters.Lost.Load() - was
+	for name := range g.staging.countOrWarn() {
+		if m := g.Components.uploader(name); m != nil {
+			m.CloseFiles()
 		}
-		return events
 	}
 }
 
@@ -84,17 +79,15 @@ func (g *Agent) WatchLostInput() func() int64 {
 // It returns how many bytes of their files are unread, and whether some of them are
 // from before the call.
 func (g *Agent) FinishReading(ctx context.Context) (unreadBytes int64, behind bool) {
-	g.mu.Lock()
-	sources := maps.Clone(g.sources)
-	g.mu.Unlock()
-	for _, s := range g.Status().Sources {
+	sources, _, _ := g.Components.list()
+	for _, s := range g.Report.Status().Sources {
 		if p, ok := sources[s.Name]; ok && s.cannotListFiles() {
 			p.ref.RetryNow() // its directory may exist by now
 		}
 	}
 	before := listFiles(sources)
 	c := catchUp{began: time.Now()}
-	for !c.done(g.Status().Sources, time.Now()) && backoff.Sleep(ctx, leavePollEvery) {
+	for !c.done(g.Report.Status().Sources, time.Now()) && backoff.Sleep(ctx, leavePollEvery) {
 		for _, p := range sources {
 			p.ref.PollNow()
 		}
@@ -111,7 +104,7 @@ func (s SourceStatus) cannotListFiles() bool {
 type sourceFile struct{ source, path string }
 
 // listFiles returns the files that the sources are most behind in.
-func listFiles(sources map[string]sourcePart) map[sourceFile]api.FileProgress {
+func listFiles(sources map[string]runningSource) map[sourceFile]api.FileProgress {
 	files := map[sourceFile]api.FileProgress{}
 	for name, p := range sources {
 		list, _ := p.ref.Files(api.MaxFiles)
@@ -171,10 +164,10 @@ func (c *catchUp) done(sources []SourceStatus, now time.Time) bool {
 	return atEnd && !moved
 }
 
-// Deliverable is the part of Held that a sink of the agent can still deliver. A channel that does not
+// Deliverable is the share of Held that a sink of the agent can still deliver. A channel that does not
 // answer counts as at least one event.
-func (g *Agent) Deliverable() (events int64) {
-	s := g.Status()
+func (r *Reporter) Deliverable() (events int64) {
+	s := r.Status()
 	for _, c := range s.Channels {
 		hasSink := slices.ContainsFunc(s.Sinks, func(k SinkStatus) bool { return k.Channel == c.Name })
 		switch {

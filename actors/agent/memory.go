@@ -10,6 +10,7 @@ import (
 	"github.com/sluicehq/sluice/actors/channel"
 	deadletterfile "github.com/sluicehq/sluice/actors/internal/deadletter"
 	"github.com/sluicehq/sluice/internal/ask"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/pipeline/stopreport"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/topologies"
@@ -27,21 +28,67 @@ const (
 	timePerLetterByte = 20 * time.Nanosecond
 )
 
+// drainMemory waits until the memory channels that have sinks are empty.
+func (st *stopper) drainMemory(ctx context.Context, channels map[string]runningChannel, sinks map[string]runningSink) {
+	drained := map[string]bool{}
+	for _, s := range sinks {
+		for _, m := range s.spec.Members {
+			name := m.Channel.Name()
+			if _, ending := channels[name]; ending && m.Channel.Volatile() && !st.running.replays(st.running.definition, name) && s.spec.Paused.Swap(false) {
+				st.env.Log.Info("paused sink drains a memory channel that stops, whose events would be lost", "agent", st.env.name, "sink", m.Name)
+				defer s.spec.Paused.Store(true)
+			}
+			drained[name] = drained[name] || !s.spec.Paused.Load()
+		}
+	}
+	for name, c := range channels {
+		for drained[name] && c.ref.Volatile() && ctx.Err() == nil { // a later Inspect would fail for an empty channel too
+			s, err := c.ref.Inspect(ctx)
+			if err != nil {
+				st.env.Log.Warn("channel not drained", "channel", name, "err", err)
+				break
+			}
+			if s.Held == 0 {
+				break
+			}
+			backoff.Sleep(ctx, 20*time.Millisecond)
+		}
+	}
+}
+
+// drainEnding lets the sinks deliver what the memory channels that go still hold.
+func (st *stopper) drainEnding(ctx context.Context, actions map[string]topologies.Action, channels map[string]runningChannel, sinks map[string]runningSink) {
+	ending := map[string]runningChannel{}
+	for name, p := range channels {
+		if ends(actions[name]) && !st.running.removed.isDone(name) {
+			ending[name] = p
+		}
+	}
+	st.drainMemory(ctx, ending, sinks)
+}
+
+// drainInTime is drainMemory within haltMax.
+func (st *stopper) drainInTime(ctx context.Context, channels map[string]runningChannel, sinks map[string]runningSink) {
+	ctx, cancel := context.WithTimeout(ctx, haltMax)
+	defer cancel()
+	st.drainMemory(ctx, channels, sinks)
+}
+
 // drainBeforeExit is drainMemory that leaves up to half of its time for emptyMemory.
-func (g *Agent) drainBeforeExit(ctx context.Context, channels map[string]channelPart, sinks map[string]sinkPart) {
+func (st *stopper) drainBeforeExit(ctx context.Context, channels map[string]runningChannel, sinks map[string]runningSink) {
 	end, bounded := ctx.Deadline()
 	if !bounded {
-		g.drainMemory(ctx, channels, sinks)
+		st.drainMemory(ctx, channels, sinks)
 		return
 	}
 	half := time.Until(end) / 2
 	for ctx.Err() == nil { // the time to leave shrinks as the sinks deliver
-		wait := time.Until(end) - min(g.timeForLetters(channels), half)
+		wait := time.Until(end) - min(st.timeForLetters(channels), half)
 		if wait <= 0 {
 			return
 		}
 		waiting, cancel := context.WithTimeout(ctx, wait)
-		g.drainMemory(waiting, channels, sinks)
+		st.drainMemory(waiting, channels, sinks)
 		drained := waiting.Err() == nil
 		cancel()
 		if drained {
@@ -50,9 +97,9 @@ func (g *Agent) drainBeforeExit(ctx context.Context, channels map[string]channel
 	}
 }
 
-func (g *Agent) timeForLetters(channels map[string]channelPart) (total time.Duration) {
+func (st *stopper) timeForLetters(channels map[string]runningChannel) (total time.Duration) {
 	for name, p := range channels {
-		if g.hasOnlyCopy(name, p) {
+		if st.running.hasOnlyCopy(name, p) {
 			s := p.counts()
 			total += time.Duration(s.Held)*timePerLetter + time.Duration(s.Bytes)*timePerLetterByte
 		}
@@ -60,52 +107,44 @@ func (g *Agent) timeForLetters(channels map[string]channelPart) (total time.Dura
 	return total
 }
 
-// hasOnlyCopy reports whether a channel's events exist only in the memory of this process.
-func (g *Agent) hasOnlyCopy(name string, p channelPart) bool {
-	return p.ref.Volatile() && !p.ref.Java() && !g.replays(g.now, name)
-}
-
 // emptyAtStop is emptyMemory for all channels. LeftBehind waits for it, and then includes lostInput.
-func (g *Agent) emptyAtStop(channels map[string]channelPart, lostInput error) {
-	g.emptying.Lock()
-	defer g.emptying.Unlock()
+func (st *stopper) emptyAtStop(channels map[string]runningChannel, lostInput error) {
+	defer st.report.beginEmptying()()
 	left := lostInput
 	for name, p := range channels {
-		_, undelivered := g.emptyMemory(name, p)
+		_, undelivered := st.emptyMemory(name, p)
 		left = errors.Join(left, undelivered)
 	}
-	g.account()
-	g.leftBehind = errors.Join(left, g.leftStaged())
-	close(g.emptied)
+	st.report.account()
+	st.report.noteStopped(errors.Join(left, st.staging.describeLeft()))
 }
 
 // emptyAtChange is emptyMemory for a channel that Apply stops. LeftBehind waits for it too.
-func (g *Agent) emptyAtChange(name string, p channelPart) (lost int64) {
-	g.emptying.Lock()
-	defer g.emptying.Unlock()
-	lost, left := g.emptyMemory(name, p)
-	g.reportLoss(left)
-	g.warnOfUndrained(name, p)
+func (st *stopper) emptyAtChange(name string, p runningChannel) (lost int64) {
+	defer st.report.beginEmptying()()
+	lost, left := st.emptyMemory(name, p)
+	st.env.reportLoss(left)
+	st.warnOfUndrained(name, p)
 	return lost
 }
 
 // emptyMemory comes before a channel stops, and after its sources and sinks have. Events that exist
 // only in its memory become dead letters. It returns how many are lost instead, and an error that names both.
-func (g *Agent) emptyMemory(name string, p channelPart) (lost int64, left error) {
-	if g.hasOnlyCopy(name, p) {
-		moved, err := g.moveToDeadLetters(p.ref, letterBatch(p))
+func (st *stopper) emptyMemory(name string, p runningChannel) (lost int64, left error) {
+	if st.running.hasOnlyCopy(name, p) {
+		moved, err := st.moveToDeadLetters(p.ref, letterBatch(p))
 		if err != nil {
-			g.env.Log.Error("cannot keep the events of a stopping memory channel", "agent", g.name, "channel", name, "err", err)
+			st.env.Log.Error("cannot keep the events of a stopping memory channel", "agent", st.env.name, "channel", name, "err", err)
 		}
 		if moved > 0 {
-			g.env.Log.Warn("memory channel stopped with events in it: they are dead letters; see sluice dlq list", "agent", g.name, "channel", name, "events", moved)
-			left = stopreport.DeadLettersError(fmt.Sprintf("%d events in memory channel %s.%s were not delivered, and are dead letters; send them with sluice dlq redrive", moved, g.name, name))
+			st.env.Log.Warn("memory channel stopped with events in it: they are dead letters; see sluice dlq list", "agent", st.env.name, "channel", name, "events", moved)
+			left = stopreport.DeadLettersError(fmt.Sprintf("%d events in memory channel %s.%s were not delivered, and are dead letters; send them with sluice dlq redrive", moved, st.env.name, name))
 		}
 	}
-	if lost = g.loses(name, p); lost > 0 {
-		text := fmt.Sprintf("%d events in memory channel %s.%s are lost; use a file channel, or raise --drain", lost, g.name, name)
+	if lost = st.loses(name, p); lost > 0 {
+		text := fmt.Sprintf("%d events in memory channel %s.%s are lost; use a file channel, or raise --drain", lost, st.env.name, name)
 		if p.ref.Java() {
-			text = fmt.Sprintf("%d events in Java channel %s.%s are lost, unless its class stores them; use a file channel", lost, g.name, name)
+			text = fmt.Sprintf("%d events in Java channel %s.%s are lost, unless its class stores them; use a file channel", lost, st.env.name, name)
 		}
 		left = errors.Join(left, stopreport.LostError(text))
 	}
@@ -113,7 +152,7 @@ func (g *Agent) emptyMemory(name string, p channelPart) (lost int64, left error)
 }
 
 // letterBatch goes by the average size of a channel's events.
-func letterBatch(p channelPart) int {
+func letterBatch(p runningChannel) int {
 	s := p.counts()
 	if s.Bytes == 0 {
 		return lettersPerSync
@@ -122,9 +161,9 @@ func letterBatch(p channelPart) int {
 }
 
 // moveToDeadLetters takes from a channel as a sink does, so the ledger and the sources' positions follow.
-func (g *Agent) moveToDeadLetters(from channel.Ref, batch int) (moved int, err error) {
+func (st *stopper) moveToDeadLetters(from channel.Ref, batch int) (moved int, err error) {
 	owner := topologies.Component{Name: from.Name()} // names the queue if there is no sink
-	for _, s := range slices.Backward(g.now.Sinks) {
+	for _, s := range slices.Backward(st.running.definition.Sinks) {
 		if slices.Contains(s.Channels, from.Name()) {
 			owner = s
 			from.Taker(s.Name).Close() // a sink that hangs still has its leases
@@ -132,14 +171,14 @@ func (g *Agent) moveToDeadLetters(from channel.Ref, batch int) (moved int, err e
 	}
 	taker := from.Taker("dead letters")
 	defer taker.Close()
-	asker := ask.NewAsker(g.env.Tree.System())
+	asker := ask.NewAsker(st.env.Tree.System())
 	defer asker.Close()
 	for {
 		lease, err := taker.Take(batch)
 		if lease == nil {
 			return moved, err
 		}
-		if err := g.writeLetters(&owner, lease); err != nil {
+		if err := st.writeLetters(&owner, lease); err != nil {
 			return moved, err
 		}
 		moved += lease.Records
@@ -151,9 +190,9 @@ func (g *Agent) moveToDeadLetters(from channel.Ref, batch int) (moved int, err e
 }
 
 // writeLetters releases lease, and returns nil once its events are on disk in the queue of sink.
-func (g *Agent) writeLetters(sink *topologies.Component, lease *channel.Lease) error {
+func (st *stopper) writeLetters(sink *topologies.Component, lease *channel.Lease) error {
 	defer lease.Release()
-	queue := g.env.DeadLetters.InFile(deadletter.Name{Agent: g.StateName(), Component: sink.StateName()})
+	queue := st.env.DeadLetters.InFile(deadletter.Name{Agent: st.env.stateName(), Component: sink.StateName()})
 	var letters []deadletter.Letter
 	for _, v := range lease.Views {
 		for i := range v.Count {
@@ -168,4 +207,22 @@ func (g *Agent) writeLetters(sink *topologies.Component, lease *channel.Lease) e
 		return errors.New("the dead-letter queue is full, and deadLetter.whenFull is discard")
 	}
 	return queue.Sync()
+}
+
+// loses says how many events are lost with a channel that stops now.
+func (st *stopper) loses(name string, p runningChannel) int64 {
+	if !p.ref.Volatile() {
+		return 0
+	}
+	held := p.counts().Held
+	if held > 0 && st.running.replays(st.running.definition, name) {
+		st.env.Log.Info("memory channel stopped with events in it: they are read again", "agent", st.env.name, "channel", name, "events", held)
+		return 0
+	}
+	if held > 0 && p.ref.Java() {
+		st.env.Log.Warn("Java channel stopped with events in it: they are lost unless its class stores them", "agent", st.env.name, "channel", name, "events", held)
+	} else if held > 0 {
+		st.env.Log.Warn("memory channel stopped with events in it: they are lost", "agent", st.env.name, "channel", name, "events", held)
+	}
+	return held
 }

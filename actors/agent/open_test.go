@@ -95,7 +95,7 @@ a1.channels.c1.keep-alive = 0
 		client.Add(events, i)
 	}
 	status, err := client.Do(time.Now().Add(20 * time.Second))
-	if held := g.Status().Channels[0].Size; status != thriftrpc.Failed || err != nil || held != 0 {
+	if held := g.Report.Status().Channels[0].Size; status != thriftrpc.Failed || err != nil || held != 0 {
 		t.Errorf("150 events for a channel of 100: answered %v, %v, and %d are held; want %v and none", status, err, held, thriftrpc.Failed)
 	}
 }

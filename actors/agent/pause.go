@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -89,10 +90,10 @@ func (ps pauses) ofSink(spec *sink.Spec) *pause {
 	return nil
 }
 
-// mark shows p, which may be nil, in a status. A paused part is not retried, so its backoff is moot.
-func (p *pause) mark(part *Part) {
-	if part.Paused = p != nil; part.Paused && part.State != Failed {
-		part.State, part.Since, part.Reason = Stopped, p.Since, "paused by "+p.By
+// mark shows p, which may be nil, in a status. A paused component is not retried, so its backoff is moot.
+func (p *pause) mark(status *Part) {
+	if status.Paused = p != nil; status.Paused && status.State != Failed {
+		status.State, status.Since, status.Reason = Stopped, p.Since, "paused by "+p.By
 	}
 }
 
@@ -103,12 +104,12 @@ func (p *pause) mark(part *Part) {
 func (g *Agent) Pause(component, by string, acceptLoss bool) error {
 	g.changing.Lock()
 	defer g.changing.Unlock()
-	sinks, err := g.sinksOf(component)
+	sinks, err := g.Components.sinksOf(component)
 	if err != nil {
 		return err
 	}
 	category, name, _ := strings.Cut(component, "/")
-	switch kind, lossy := g.sources[name].kind, lossySources(g.sources, sinks); {
+	switch kind, lossy := g.Components.sources[name].kind, lossySources(g.Components.sources, sinks); {
 	case category == "source" && !slices.Contains(pausableSources, kind):
 		return fmt.Errorf("%w: a %s source could lose events while it is paused", ErrPauseRefused, kind)
 	case category == "channel" && sinks == nil:
@@ -116,8 +117,8 @@ func (g *Agent) Pause(component, by string, acceptLoss bool) error {
 	case lossy != nil && !acceptLoss:
 		return fmt.Errorf("%w once the channel is full: %s; accept that to pause anyway", ErrPauseMayLose, strings.Join(lossy, ", "))
 	}
-	next := maps.Clone(g.paused)
-	next[component] = pause{By: by, Since: time.Now(), ID: componentIDs(g.now)[component]}
+	next := maps.Clone(g.Components.paused)
+	next[component] = pause{By: by, Since: time.Now(), ID: componentIDs(g.Components.definition)[component]}
 	return g.changePauses(next, component, "paused", by)
 }
 
@@ -125,11 +126,11 @@ func (g *Agent) Pause(component, by string, acceptLoss bool) error {
 func (g *Agent) Resume(component, by string) error {
 	g.changing.Lock()
 	defer g.changing.Unlock()
-	sinks, err := g.sinksOf(component)
+	sinks, err := g.Components.sinksOf(component)
 	if err != nil {
 		return err
 	}
-	next := maps.Clone(g.paused)
+	next := maps.Clone(g.Components.paused)
 	delete(next, component)
 	for _, m := range sinks {
 		delete(next, "sink/"+m.Name)
@@ -147,12 +148,12 @@ func defines(a *topologies.Agent, component string) bool {
 	})
 }
 
-// sinksOf returns the sinks that pause with a component. The caller holds g.changing.
-func (g *Agent) sinksOf(component string) (sinks []*sink.Member, err error) {
-	if g.halted || !defines(g.now, component) {
-		return nil, fmt.Errorf("%w: agent %s does not run %.100q", ErrNoComponent, g.name, component)
+// sinksOf returns the sinks that pause with a component. The caller holds Agent.changing.
+func (cs *Components) sinksOf(component string) (sinks []*sink.Member, err error) {
+	if cs.halted || !defines(cs.definition, component) {
+		return nil, fmt.Errorf("%w: agent %s does not run %.100q", ErrNoComponent, cs.env.name, component)
 	}
-	for _, p := range g.sinks {
+	for _, p := range cs.sinks {
 		if (pauses{component: {}}).ofSink(p.spec) != nil {
 			sinks = append(sinks, p.spec.Members...)
 		}
@@ -161,7 +162,7 @@ func (g *Agent) sinksOf(component string) (sinks []*sink.Member, err error) {
 }
 
 // lossySources describes those that do not wait for room in the channels of sinks.
-func lossySources(sources map[string]sourcePart, sinks []*sink.Member) (lossy []string) {
+func lossySources(sources map[string]runningSource, sinks []*sink.Member) (lossy []string) {
 	for _, name := range slices.Sorted(maps.Keys(sources)) {
 		p := sources[name]
 		for i, c := range p.spec.Channels {
@@ -178,15 +179,15 @@ func lossySources(sources map[string]sourcePart, sinks []*sink.Member) (lossy []
 }
 
 // prunePauses forgets the pauses of components that a lacks, so that none meets a later one of its name.
-// The caller holds g.changing.
+// The caller holds Agent.changing.
 func (g *Agent) prunePauses(a *topologies.Agent, apply func(pauses) error) {
-	next := maps.Clone(g.paused)
+	next := maps.Clone(g.Components.paused)
 	maps.DeleteFunc(next, func(component string, _ pause) bool { return !defines(a, component) })
-	if len(next) == len(g.paused) {
+	if len(next) == len(g.Components.paused) {
 		return
 	}
 	if err := apply(next); err != nil {
-		g.env.Log.Warn("cannot forget the pause of a removed component", "agent", g.name, "err", err)
+		g.env.Log.Warn("cannot forget the pause of a removed component", "agent", g.env.name, "err", err)
 	}
 }
 
@@ -195,7 +196,7 @@ func (g *Agent) changePauses(next pauses, component, what, by string) error {
 		return fmt.Errorf("store that %s is %s: %w", component, what, err)
 	}
 	category, name, _ := strings.Cut(component, "/")
-	g.env.Log.Info(category+" "+what, "agent", g.name, category, name, "by", by)
+	g.env.Log.Info(category+" "+what, "agent", g.env.name, category, name, "by", by)
 	return nil
 }
 
@@ -204,28 +205,56 @@ func (g *Agent) sharePauses(ps pauses) error {
 	if g.env.Pauses != nil {
 		value, err := json.Marshal(ps)
 		if err == nil {
-			err = g.env.Pauses.Save(g.name, value)
+			err = g.env.Pauses.Save(g.env.name, value)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return g.applyPauses(ps)
+	return g.Components.applyPauses(ps)
 }
 
-// applyPauses stores ps, and makes the running parts follow it. The caller holds g.changing.
-func (g *Agent) applyPauses(ps pauses) error {
-	if err := ps.save(g.env.Store, g.StateName()); err != nil {
+// applyPauses stores ps, and makes the running components follow it. The caller holds Agent.changing.
+func (cs *Components) applyPauses(ps pauses) error {
+	if err := ps.save(cs.env.Store, cs.env.stateName()); err != nil {
 		return err
 	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.paused = ps
-	for name, p := range g.sources {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	cs.paused = ps
+	for name, p := range cs.sources {
 		p.spec.Paused.Store(ps.ofSource(name, p.kind) != nil)
 	}
-	for _, p := range g.sinks {
+	for _, p := range cs.sinks {
 		p.spec.Paused.Store(ps.ofSink(p.spec) != nil)
 	}
 	return nil
+}
+
+// componentIDs returns the ID of each "CATEGORY/NAME" of a.
+func componentIDs(a *topologies.Agent) map[string]string {
+	ids := map[string]string{}
+	for category, components := range a.ByCategory() {
+		for _, c := range components {
+			ids[string(category)+"/"+c.Name] = c.Identity.IDOr(c.Name)
+		}
+	}
+	return ids
+}
+
+// renamedIn returns ps by the names that their components have in a.
+func (ps pauses) renamedIn(a *topologies.Agent) pauses {
+	names := map[string]string{}
+	for component, id := range componentIDs(a) {
+		category, _, _ := strings.Cut(component, "/")
+		names[category+"/"+id] = component
+	}
+	next := pauses{}
+	for component, p := range ps {
+		category, name, _ := strings.Cut(component, "/")
+		p.ID = cmp.Or(p.ID, name)
+		// A removed component's pause must not pass to another with its name. prunePauses drops it.
+		next[cmp.Or(names[category+"/"+p.ID], "removed "+component)] = p
+	}
+	return next
 }

@@ -9,20 +9,20 @@ import (
 	"github.com/sluicehq/sluice/internal/ask"
 )
 
-// Spawn asks for a part to be started under the agent.
+// Spawn asks for a component to be started under the agent.
 // From agent. Answered by Spawned.
 type Spawn struct {
 	Props *actor.Props
 	Name  string
 }
 
-// Spawned is the part, or why it could not be started.
+// Spawned is the component, or why it could not be started.
 type Spawned struct {
 	PID *actor.PID
 	Err error
 }
 
-// spawner starts parts under the agent's actor, from outside of it.
+// spawner starts components under the agent's actor, from outside of it.
 type spawner struct {
 	system *actor.ActorSystem
 	agent  *actor.PID

@@ -13,7 +13,7 @@ import (
 
 // reasonOf is why the part called name is not working, or "".
 func reasonOf(g *agent.Agent, name string) string {
-	for _, p := range partsOf(g.Status()) {
+	for _, p := range partsOf(g.Report.Status()) {
 		if p.Name == name && p.State != agent.Running && p.State != agent.Done {
 			return string(p.State) + ": " + p.Reason
 		}

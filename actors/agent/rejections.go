@@ -7,7 +7,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source"
 )
 
-// Rejecting is part of the Reason of a source whose interceptor is failing.
+// Rejecting occurs in the Reason of a source whose interceptor is failing.
 const Rejecting = "of the last events"
 
 // DescribeRejections says what a failing interceptor does. It quotes no event.

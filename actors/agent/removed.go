@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent/internal/removal"
@@ -19,13 +20,11 @@ const removedPollEvery = 200 * time.Millisecond
 
 // removedChannels are those that Apply has removed, and that hold the only copy of their events.
 // They run on with their sinks, and without sources, until they are empty or stuck. Meanwhile
-// Agent.now is wanted plus these. Nothing of it is stored: a restart ends the drain, and findLeft
-// reports the rest. wanted and byName change under both of the agent's locks.
+// Components.definition is wanted plus these. Nothing of it is stored: a restart ends the drain, and findRemovedLogs
+// reports the rest.
 type removedChannels struct {
 	wanted *topologies.Agent
 	byName map[string]*removedChannel
-	// stopWatching is nil unless watchRemoved runs. Under mu.
-	stopWatching context.CancelFunc
 }
 
 type removedChannel struct {
@@ -38,54 +37,63 @@ func (r *removedChannels) isDone(name string) bool {
 	return r.byName[name] != nil && r.byName[name].done
 }
 
-// Apply changes the running agent into next: components that differ are
-// restarted, and the others run on. When next cannot run, nothing is changed. A channel
-// that next lacks may go on draining after Apply returns; see Status.Draining.
-func (g *Agent) Apply(ctx context.Context, next *topologies.Agent) error {
-	g.changing.Lock()
-	defer g.changing.Unlock()
-	if err := g.change(ctx, next); err != nil {
-		return err
+// removalWatch polls the removed channels while there are any. It has at most one live poll loop.
+type removalWatch struct {
+	mu     sync.Mutex
+	cancel context.CancelFunc // nil unless the loop runs
+}
+
+func (w *removalWatch) start(env *scope, poll func(context.Context)) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.cancel != nil {
+		return
 	}
-	err := g.stopDrained(ctx)
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for name, c := range g.removed.byName {
-		g.env.Log.Info("draining a removed channel", "agent", g.name, "channel", name, "events", c.Events)
+	ctx, cancel := context.WithCancel(context.Background())
+	w.cancel = cancel
+	task.Go(env.Tree.Owner("agent/"+env.name), func() {
+		for backoff.Sleep(ctx, removedPollEvery) {
+			poll(ctx)
+		}
+	})
+}
+
+// stop also cancels a poll that is under way. A stop of the agent calls it before it takes
+// Agent.changing, which that poll may hold while it waits for a sink that hangs.
+func (w *removalWatch) stop() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.cancel != nil {
+		w.cancel()
+		w.cancel = nil
 	}
-	if len(g.removed.byName) > 0 && g.removed.stopWatching == nil {
-		watching, cancel := context.WithCancel(context.Background())
-		g.removed.stopWatching = cancel
-		task.Go(g.env.Tree.Owner("agent/"+g.name), func() { g.watchRemoved(watching) })
-	}
-	return err
 }
 
 // withRemoved returns what is to run for wanted, and the channels that wanted removes. Of those,
 // the ones that it leaves out stop with this change.
-func (g *Agent) withRemoved(old, wanted *topologies.Agent) (next *topologies.Agent, removed map[string]*removedChannel) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+func (cs *Components) withRemoved(old, wanted *topologies.Agent) (next *topologies.Agent, removed map[string]*removedChannel) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
 	next = wanted
 	removed = map[string]*removedChannel{}
 	for _, c := range old.Channels {
-		p, runs := g.channels[c.Name]
+		p, runs := cs.channels[c.Name]
 		if !runs || p.spec.Remote != nil || p.ref.Topic() != nil || removal.Find(wanted.Channels, &c) != nil {
 			continue
 		}
-		if p.ref.Volatile() && g.replays(old, c.Name) && !removal.SourceGoesOn(old, wanted, c.Name) {
+		if p.ref.Volatile() && cs.replays(old, c.Name) && !removal.SourceGoesOn(old, wanted, c.Name) {
 			continue
 		}
-		removed[c.Name] = cmp.Or(g.removed.byName[c.Name], &removedChannel{})
-		if !removed[c.Name].done && g.hasUnpausedSink(c.Name) {
+		removed[c.Name] = cmp.Or(cs.removed.byName[c.Name], &removedChannel{})
+		if !removed[c.Name].done && cs.hasUnpausedSink(c.Name) {
 			next = removal.Keep(old, next, &c)
 		}
 	}
 	return next, removed
 }
 
-func (g *Agent) hasUnpausedSink(channel string) bool {
-	for _, p := range g.sinks {
+func (cs *Components) hasUnpausedSink(channel string) bool {
+	for _, p := range cs.sinks {
 		for _, m := range p.spec.Members {
 			if m.Channel.Name() == channel && !p.spec.Paused.Load() {
 				return true
@@ -93,6 +101,13 @@ func (g *Agent) hasUnpausedSink(channel string) bool {
 		}
 	}
 	return false
+}
+
+// setRemoved begins a change to wanted, with what withRemoved has returned.
+func (cs *Components) setRemoved(wanted *topologies.Agent, removed map[string]*removedChannel) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	cs.removed = removedChannels{wanted: wanted, byName: removed}
 }
 
 // releaseNames forgets the stopped channels whose names pass to others.
@@ -103,65 +118,26 @@ func (r *removedChannels) releaseNames() {
 }
 
 // forgetStopped ends a change. Until then Status.Draining covers the events that have no other place yet.
-func (g *Agent) forgetStopped() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	maps.DeleteFunc(g.removed.byName, func(name string, _ *removedChannel) bool {
-		_, runs := g.channels[name]
+func (cs *Components) forgetStopped() {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	maps.DeleteFunc(cs.removed.byName, func(name string, _ *removedChannel) bool {
+		_, runs := cs.channels[name]
 		return !runs
 	})
 }
 
-func (g *Agent) watchRemoved(ctx context.Context) {
-	for backoff.Sleep(ctx, removedPollEvery) {
-		g.checkRemoved(ctx)
-	}
-}
-
-func (g *Agent) checkRemoved(ctx context.Context) {
-	if !g.changing.TryLock() {
-		return
-	}
-	defer g.changing.Unlock()
-	if ctx.Err() == nil && !g.halted {
-		if err := g.stopDrained(ctx); err != nil {
-			g.env.Log.Error("cannot stop a removed channel", "agent", g.name, "err", err)
-		}
-	}
-	if g.halted || len(g.removed.byName) == 0 {
-		g.stopWatchingRemoved()
-	}
-}
-
-// stopWatchingRemoved also comes before a stop, which must not wait for a sink that hangs.
-func (g *Agent) stopWatchingRemoved() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.removed.stopWatching != nil {
-		g.removed.stopWatching()
-		g.removed.stopWatching = nil
-	}
-}
-
-// stopDrained stops the removed channels that are empty or stuck. Under changing.
-func (g *Agent) stopDrained(ctx context.Context) error {
-	if len(g.removed.byName) == 0 || !g.stepRemoved(g.Status(), time.Now()) {
-		return nil
-	}
-	return g.change(ctx, g.removed.wanted)
-}
-
-func (g *Agent) stepRemoved(s Status, now time.Time) (anyDone bool) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for name, c := range g.removed.byName {
+func (cs *Components) stepRemoved(s Status, now time.Time) (anyDone bool) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	for name, c := range cs.removed.byName {
 		events, staged, sinkWorks := backlogOf(s, name)
 		if events == 0 && staged > 0 {
-			g.uploadFrom(name)
+			cs.uploadFrom(name)
 		}
-		c.done = c.Step(events+staged, sinkWorks, cmp.Or(g.env.Drain, haltMax), now)
+		c.done = c.Step(events+staged, sinkWorks, cmp.Or(cs.env.Drain, haltMax), now)
 		if c.Events == 0 {
-			g.env.Log.Info("removed channel is drained", "agent", g.name, "channel", name)
+			cs.env.Log.Info("removed channel is drained", "agent", cs.env.name, "channel", name)
 		}
 		anyDone = anyDone || c.done
 	}
@@ -169,9 +145,9 @@ func (g *Agent) stepRemoved(s Status, now time.Time) (anyDone bool) {
 }
 
 // uploadFrom is UploadNow for the sinks of one channel.
-func (g *Agent) uploadFrom(channel string) {
-	for _, k := range g.now.Sinks {
-		if m := g.uploader(k.StateName()); m != nil && slices.Contains(k.Channels, channel) {
+func (cs *Components) uploadFrom(channel string) {
+	for _, k := range cs.definition.Sinks {
+		if m := cs.uploader(k.StateName()); m != nil && slices.Contains(k.Channels, channel) {
 			m.CloseFiles()
 		}
 	}
@@ -197,9 +173,9 @@ func backlogOf(s Status, channel string) (events, staged int64, sinkWorks bool) 
 
 // abandonedLogs names the channels whose logs no channel of next will read, though they have not
 // been drained: their sinks change too, or they become memory channels. specs are those of next.
-func (g *Agent) abandonedLogs(old, next *topologies.Agent, specs map[string]*channel.Spec) (names []string) {
+func (cs *Components) abandonedLogs(old, next *topologies.Agent, specs map[string]*channel.Spec) (names []string) {
 	for _, c := range old.Channels {
-		if p, runs := g.channels[c.Name]; !runs || p.spec.Log == nil || g.removed.isDone(c.Name) {
+		if p, runs := cs.channels[c.Name]; !runs || p.spec.Log == nil || cs.removed.isDone(c.Name) {
 			continue
 		}
 		heir := removal.Find(next.Channels, &c)
@@ -211,10 +187,10 @@ func (g *Agent) abandonedLogs(old, next *topologies.Agent, specs map[string]*cha
 }
 
 // drainLogs waits until each channel is empty, or has no sink that works.
-func (g *Agent) drainLogs(ctx context.Context, channels []string) {
+func (st *stopper) drainLogs(ctx context.Context, channels []string) {
 	for _, name := range channels {
 		for {
-			events, _, sinkWorks := backlogOf(g.Status(), name)
+			events, _, sinkWorks := backlogOf(st.report.Status(), name)
 			if events == 0 || !sinkWorks || !backoff.Sleep(ctx, removedPollEvery) {
 				break
 			}
@@ -223,13 +199,13 @@ func (g *Agent) drainLogs(ctx context.Context, channels []string) {
 }
 
 // warnOfUndrained is for a removed memory channel that leaves its events to sources, which may be removed too.
-func (g *Agent) warnOfUndrained(name string, p channelPart) {
-	c, known := g.now.Channel(name)
-	if !known || !p.ref.Volatile() || !g.replays(g.now, name) || removal.Find(g.removed.wanted.Channels, c) != nil {
+func (st *stopper) warnOfUndrained(name string, p runningChannel) {
+	c, known := st.running.definition.Channel(name)
+	if !known || !p.ref.Volatile() || !st.running.replays(st.running.definition, name) || removal.Find(st.running.removed.wanted.Channels, c) != nil {
 		return
 	}
 	if held := p.counts().Held; held > 0 {
-		g.env.Log.Warn("a removed memory channel was not drained; its events are read again only if their source runs", "agent", g.name, "channel", name, "events", held)
+		st.env.Log.Warn("a removed memory channel was not drained; its events are read again only if their source runs", "agent", st.env.name, "channel", name, "events", held)
 	}
 }
 

@@ -71,10 +71,10 @@ func TestARemovedChannelIsDrainedOrItsEventsAreKept(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				n.Until("k2 has delivered", func() bool { return g.Status().Ledger.Delivered == 500 })
+				n.Until("k2 has delivered", func() bool { return g.Report.Status().Ledger.Delivered == 500 })
 				apply(c.next)
 				apply(c.next) // a further reload does not end the drain
-				if s := g.Status(); s.Draining != 500 || c.next == sinkRemoved && s.Sinks[0].State != agent.Running {
+				if s := g.Report.Status(); s.Draining != 500 || c.next == sinkRemoved && s.Sinks[0].State != agent.Running {
 					t.Errorf("got %+v, want 500 events draining, and no failure of a removed sink", s)
 				}
 				switch c.then {
@@ -88,7 +88,7 @@ func TestARemovedChannelIsDrainedOrItsEventsAreKept(t *testing.T) {
 				time.Sleep(20 * time.Second)
 				got := outcome{delivered: int64(lines(t, out)), dead: letters(t, n, "k1")}
 				if c.then != "stop" {
-					s := g.Status()
+					s := g.Report.Status()
 					got.kept = s.Ledger.Held
 					if s.Draining != 0 || s.Ledger.Unaccounted != 0 || (s.Sinks[0].Channel == "c1") != (c.then == "undo") {
 						t.Errorf("got %+v, want only what was last applied", s)
@@ -131,7 +131,7 @@ func TestASinkThatUsesUpTheDrainLeavesOthersTimeToStop(t *testing.T) {
 				var log bytes.Buffer
 				n.Log = slog.New(slog.NewTextHandler(&log, nil))
 				g := start(t, n, define(twoChannels))
-				n.Until("k2 has delivered", func() bool { return g.Status().Ledger.Delivered == 500 })
+				n.Until("k2 has delivered", func() bool { return g.Report.Status().Ledger.Delivered == 500 })
 				if err := g.Apply(t.Context(), define(next)); err != nil {
 					t.Fatal(err)
 				}

@@ -90,15 +90,15 @@ func TestPositionsEventsAndPausesFollowARename(t *testing.T) {
 	for i, names := range [][]string{{}, {"r1", "log"}, {"r1", "log", "c1", "disk", "k1", "files"}, {"a1", "web", "r1", "r2", "k1", "k2"}} {
 		r.run(tailing(t, dir, names...))
 		appendTo(t, in, "line\n")
-		r.Until("the channel holds each line once", func() bool { return r.Status().Channels[0].Size == int64(i+1) })
-		if s := r.Status(); len(s.Channels) != 1 || !s.Sinks[0].Paused || s.Ledger.Unaccounted != 0 {
+		r.Until("the channel holds each line once", func() bool { return r.Report.Status().Channels[0].Size == int64(i+1) })
+		if s := r.Report.Status(); len(s.Channels) != 1 || !s.Sinks[0].Paused || s.Ledger.Unaccounted != 0 {
 			t.Fatalf("after %v: %+v", names, s)
 		}
 	}
 	if err := r.Resume("sink/k2", "test"); err != nil {
 		t.Fatal(err)
 	}
-	r.Until("all is delivered", func() bool { return r.Status().Channels[0].Size == 0 })
+	r.Until("all is delivered", func() bool { return r.Report.Status().Channels[0].Size == 0 })
 	if got := lines(t, out); got != 4 {
 		t.Errorf("%d lines have arrived, want 4", got)
 	}
@@ -114,7 +114,7 @@ func TestASinkDoesNotGetThePauseOfOneWhoseNameItTakes(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.run(tailing(t, dir, "DIR/out", dir, "k1", "k2"))
-	if sinks := r.Status().Sinks; len(sinks) != 1 || sinks[0].Paused {
+	if sinks := r.Report.Status().Sinks; len(sinks) != 1 || sinks[0].Paused {
 		t.Errorf("sinks %+v, want one that runs", sinks)
 	}
 }
@@ -126,10 +126,10 @@ func TestARemovedChannelWaitsUnderItsLastName(t *testing.T) {
 	r := newRenamer(t)
 	r.run(tailing(t, dir, "a1.sinks = k1", ""))
 	defer r.close()
-	r.Until("the line is in the channel", func() bool { return r.Status().Channels[0].Size == 1 })
+	r.Until("the line is in the channel", func() bool { return r.Report.Status().Channels[0].Size == 1 })
 	r.run(tailing(t, dir, "a1.sinks = k1", "", "c1", "disk"))
 	r.run(&topologies.Agent{Name: "a1"})
-	if got := r.Status().Channels; len(got) != 1 || !strings.Contains(got[0].Reason, "1 events wait until there is a file channel disk again") {
+	if got := r.Report.Status().Channels; len(got) != 1 || !strings.Contains(got[0].Reason, "1 events wait until there is a file channel disk again") {
 		t.Errorf("channels: %+v", got)
 	}
 }
@@ -143,18 +143,18 @@ func TestARenamedSinkUploadsWhatItHasStaged(t *testing.T) {
 	first := stagingAgent(t, "k1", "lake")
 	r.run(first)
 	defer r.close()
-	r.Until("all is staged", func() bool { return r.Status().Channels[0].Ledger.Delivered == 30 })
+	r.Until("all is staged", func() bool { return r.Report.Status().Channels[0].Ledger.Delivered == 30 })
 	renamed := stagingAgent(t, "s3", "lake")
 	renamed.Sources = nil
 	renamed.Sinks[0].Settings = first.Sinks[0].Settings // each has another temporary sink.directory
 	r.run(renamed)
-	if s := r.Status(); len(s.Channels) != 1 || s.Sinks[0].Ledger.Held != 30 {
+	if s := r.Report.Status(); len(s.Channels) != 1 || s.Sinks[0].Ledger.Held != 30 {
 		t.Errorf("the renamed sink does not hold the events: %+v", s)
 	}
 	server.SetFault(nil)
 	r.Until("the object exists", func() bool {
 		r.UploadNow()
-		held, err := r.Held()
+		held, err := r.Report.Held()
 		return err == nil && held == 0 && len(server.Objects("logs/")) == 1
 	})
 }

@@ -2,40 +2,66 @@ package agent
 
 import (
 	"cmp"
-	"context"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/channel"
-	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/topologies"
+
+	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
 )
 
-// inspectMax is how long a status waits for a channel that is busy or down.
-const inspectMax = 500 * time.Millisecond
+// Reporter says how an agent is doing, and where its events are. It changes no component, and its
+// methods are safe for concurrent use.
+//
+// Its fields are under running.mu, not a lock of their own: the events of a channel that stops
+// must pass to leftovers in one step, or a Status would count them twice or not at all.
+type Reporter struct {
+	env     *scope
+	running *Components
+	staging *staging
+	started time.Time
+
+	renaming bool // see Agent.Handover
+	// leftovers stand for channels and row files that have no running component. The events that they
+	// hold or have lost keep their place in the ledger.
+	leftovers []ChannelStatus
+
+	// emptying is held while memory channels become dead letters, so that the process does not exit
+	// before those are written. It is taken after Agent.changing and before running.mu.
+	emptying sync.Mutex
+	// leftBehind is the outcome of the stop. expectStop sets a provisional one under running.mu;
+	// the final one is set under emptying, and then emptied is closed.
+	leftBehind error
+	emptied    chan struct{}
+	// emptiedBy is until when LeftBehind waits for the final one; zero: it does not.
+	emptiedBy time.Time
+}
 
 // Status is how the agent is now. A channel that does not answer in time shows
 // the counts that it last published.
-func (g *Agent) Status() Status {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	s := Status{Name: g.name, Topology: g.env.Topology, State: Running, Started: g.started, StateName: g.StateName(), Renaming: g.renaming}
-	if g.halted {
+func (r *Reporter) Status() Status {
+	r.running.mu.Lock()
+	defer r.running.mu.Unlock()
+	s := Status{Name: r.env.name, Topology: r.env.Topology, State: Running, Started: r.started, StateName: r.env.stateName(), Renaming: r.renaming}
+	if r.running.halted {
 		s.State = Stopping
 	}
-	parts := map[string]supervise.Part{}
-	for _, p := range g.env.Tree.Parts("agent/" + g.name) {
-		parts[p.Path] = p
+	actors := map[string]supervise.Part{}
+	for _, p := range r.env.Tree.Parts("agent/" + r.env.name) {
+		actors[p.Path] = p
 	}
-	base := "agent/" + g.name + "/"
+	base := "agent/" + r.env.name + "/"
 	put := int64(0) // what the sources say they put, before the channels are asked
-	for name, p := range g.sources {
-		st, tally := sourceStatus(p, parts[base+"source/"+name])
-		g.paused.ofSource(name, p.kind).mark(&st.Part)
+	for name, p := range r.running.sources {
+		st, tally := sourceStatus(p, actors[base+"source/"+name])
+		r.running.paused.ofSource(name, p.kind).mark(&st.Part)
 		put += tally.Put
 		s.Sources = append(s.Sources, st)
 		l := st.Ledger
@@ -43,14 +69,14 @@ func (g *Agent) Status() Status {
 		s.Ledger.Add(l)
 	}
 	arrived, complete := int64(0), true
-	for name, p := range g.channels {
+	for name, p := range r.running.channels {
 		path := base + "channel/" + name
-		snap, ok, counted := g.snapshot(path, p)
-		st := channelStatus(p, parts[path], snap)
+		snap, ok, counted := r.snapshot(path, p)
+		st := channelStatus(p, actors[path], snap)
 		if !counted {
 			st.markUncounted()
 		}
-		st.NextOffset, st.DeadTotal, st.Replayed, st.Stale = snap.NextOffset, snap.DeadTotal, st.Durable || g.replays(g.now, name), !ok
+		st.NextOffset, st.DeadTotal, st.Replayed, st.Stale = snap.NextOffset, snap.DeadTotal, st.Durable || r.running.replays(r.running.definition, name), !ok
 		complete = complete && ok
 		arrived += snap.Put
 		s.Channels = append(s.Channels, st)
@@ -58,22 +84,22 @@ func (g *Agent) Status() Status {
 		l.Received = 0 // it was received by a source
 		s.Ledger.Add(l)
 	}
-	for _, c := range g.gone {
+	for _, c := range r.leftovers {
 		s.Channels = append(s.Channels, c)
 		s.Ledger.Add(c.Ledger)
 	}
-	for name, p := range g.sinks {
+	for name, p := range r.running.sinks {
 		for i, m := range p.spec.Members {
-			st := sinkStatus(p, m, p.kinds[i].Name, parts[base+"sink/"+name])
-			g.paused.ofSink(p.spec).mark(&st.Part)
+			st := sinkStatus(p, m, p.kinds[i].Name, actors[base+"sink/"+name])
+			r.running.paused.ofSink(p.spec).mark(&st.Part)
 			s.Sinks = append(s.Sinks, st)
 		}
 	}
-	g.holdStaged(&s)
-	g.removed.mark(&s)
-	sortParts(&s)
-	markBlocked(&s, g.sources)
-	redactParts(&s)
+	r.holdStaged(&s)
+	r.running.removed.mark(&s)
+	sortComponents(&s)
+	markBlocked(&s, r.running.sources)
+	redactComponents(&s)
 	s.Ledger.Unaccounted = 0
 	if complete {
 		// What arrived after the sources were asked was received, too.
@@ -84,7 +110,7 @@ func (g *Agent) Status() Status {
 }
 
 // markBlocked tells the running sources of s which full channel holds them up.
-func markBlocked(s *Status, sources map[string]sourcePart) {
+func markBlocked(s *Status, sources map[string]runningSource) {
 	for _, c := range s.Channels {
 		if full := c.Capacity > 0 && c.Size >= c.Capacity || strings.HasPrefix(c.Reason, fullSince); !full {
 			continue
@@ -103,14 +129,14 @@ func markBlocked(s *Status, sources map[string]sourcePart) {
 // fullSince begins the Reason of a channel at which sources wait.
 const fullSince = "full since "
 
-func sortParts(s *Status) {
+func sortComponents(s *Status) {
 	slices.SortFunc(s.Sources, func(a, b SourceStatus) int { return strings.Compare(a.Name, b.Name) })
 	slices.SortFunc(s.Channels, func(a, b ChannelStatus) int { return strings.Compare(a.Name, b.Name) })
 	slices.SortFunc(s.Sinks, func(a, b SinkStatus) int { return strings.Compare(a.Name, b.Name) })
 }
 
-// redactParts hides the secrets that the errors of libraries and servers may quote.
-func redactParts(s *Status) {
+// redactComponents hides the secrets that the errors of libraries and servers may quote.
+func redactComponents(s *Status) {
 	redact := func(p *Part) { p.Reason, p.Failure = topologies.Redact(p.Reason), topologies.Redact(p.Failure) }
 	for i := range s.Sources {
 		redact(&s.Sources[i].Part)
@@ -123,22 +149,22 @@ func redactParts(s *Status) {
 	}
 }
 
-func partOf(name, kind string, p supervise.Part) Part {
-	part := Part{
+func componentStatus(name, kind string, p supervise.Part) Part {
+	status := Part{
 		Name: name, Kind: kind, State: State(p.State), Since: p.Since, Started: p.Since,
 		Restarts: int64(p.Restarts), Mailbox: int(p.Mailbox),
 	}
 	if p.State == "" {
-		part.State = Starting
+		status.State = Starting
 	}
 	if p.State == supervise.Backoff || p.State == supervise.Failed {
-		part.Reason = p.Reason
+		status.Reason = p.Reason
 	}
-	part.Failure = p.Reason
-	return part
+	status.Failure = p.Reason
+	return status
 }
 
-// troubled marks a running part that cannot do its work, if there is a reason.
+// troubled marks a running component that cannot do its work, if there is a reason.
 func (p *Part) troubled(reason string, since time.Time) {
 	switch {
 	case reason == "" || p.State != Running:
@@ -149,9 +175,9 @@ func (p *Part) troubled(reason string, since time.Time) {
 	}
 }
 
-func sourceStatus(p sourcePart, tree supervise.Part) (SourceStatus, source.Tally) {
+func sourceStatus(p runningSource, tree supervise.Part) (SourceStatus, source.Tally) {
 	t, c := p.ref.Tally(), p.ref.Counters()
-	st := SourceStatus{Part: partOf(p.ref.Name(), p.kind, tree), Channels: p.to, Dropped: p.ref.Dropped(), Counts: SourceCounts{
+	st := SourceStatus{Part: componentStatus(p.ref.Name(), p.kind, tree), Channels: p.to, Dropped: p.ref.Dropped(), Counts: SourceCounts{
 		EventReceived: c.EventReceived.Load(), EventAccepted: c.EventAccepted.Load(),
 		AppendReceived: c.AppendReceived.Load(), AppendAccepted: c.AppendAccepted.Load(),
 		AppendBatchReceived: c.AppendBatchReceived.Load(), AppendBatchAccepted: c.AppendBatchAccepted.Load(),
@@ -175,24 +201,9 @@ func sourceStatus(p sourcePart, tree supervise.Part) (SourceStatus, source.Tally
 	return st, t
 }
 
-func (p channelPart) inspect() (channel.Snapshot, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), inspectMax)
-	defer cancel()
-	return p.ref.Inspect(ctx)
-}
-
-// counts is inspect for a caller that can do with the last published ones.
-func (p channelPart) counts() channel.Snapshot {
-	s, err := p.inspect()
-	if err != nil {
-		s, _ = p.ref.Published() // only a channel with a log can lack them
-	}
-	return s
-}
-
 // snapshot returns a channel's counts, whether it has answered, and whether it has any.
-func (g *Agent) snapshot(path string, p channelPart) (s channel.Snapshot, answered, counted bool) {
-	if !g.env.Tree.Suspended(path) { // else asking would only delay the status
+func (r *Reporter) snapshot(path string, p runningChannel) (s channel.Snapshot, answered, counted bool) {
+	if !r.env.Tree.Suspended(path) { // else asking would only delay the status
 		if s, err := p.inspect(); err == nil {
 			return s, true, true
 		}
@@ -210,9 +221,9 @@ func (c *ChannelStatus) markUncounted() {
 	c.Reason = cmp.Or(c.Reason, "it has not counted its events yet")
 }
 
-func channelStatus(p channelPart, tree supervise.Part, s channel.Snapshot) ChannelStatus {
+func channelStatus(p runningChannel, tree supervise.Part, s channel.Snapshot) ChannelStatus {
 	st := ChannelStatus{
-		Part: partOf(p.ref.Name(), p.kind, tree), Durable: p.ref.Durable(), StateName: p.ref.StateName(),
+		Part: componentStatus(p.ref.Name(), p.kind, tree), Durable: p.ref.Durable(), StateName: p.ref.StateName(),
 		Size: s.Size, Capacity: int64(s.Capacity), Bytes: s.Bytes, ByteCapacity: int64(s.ByteCapacity),
 		PutAttempt: s.PutAttempt, PutSuccess: s.Put, PutError: s.PutError,
 		TakeAttempt: s.TakeAttempt, TakeSuccess: s.Delivered + s.Dead, TakeError: s.TakeErr,
@@ -236,10 +247,10 @@ func channelStatus(p channelPart, tree supervise.Part, s channel.Snapshot) Chann
 	return st
 }
 
-func sinkStatus(p sinkPart, m *sink.Member, kind string, tree supervise.Part) SinkStatus {
+func sinkStatus(p runningSink, m *sink.Member, kind string, tree supervise.Part) SinkStatus {
 	c := &m.Counters
 	delivered, dead := c.EventDrainSuccess.Load(), c.DeadLetters.Load()
-	st := SinkStatus{Part: partOf(m.Name, kind, tree), Channel: m.Channel.Name(), Group: p.group, Counts: SinkCounts{
+	st := SinkStatus{Part: componentStatus(m.Name, kind, tree), Channel: m.Channel.Name(), Group: p.group, Counts: SinkCounts{
 		ConnectionCreated: c.ConnectionCreated.Load(), ConnectionClosed: c.ConnectionClosed.Load(),
 		ConnectionFailed: c.ConnectionFailed.Load(), BatchEmpty: c.BatchEmpty.Load(),
 		BatchUnderflow: c.BatchUnderflow.Load(), BatchComplete: c.BatchComplete.Load(),
@@ -267,4 +278,33 @@ func sinkStatus(p sinkPart, m *sink.Member, kind string, tree supervise.Part) Si
 	st.showTables(c.Tables.List(), time.Now())
 	st.Ledger = Ledger{Received: delivered + dead, Delivered: delivered, DeadLettered: dead}
 	return st
+}
+
+// holdsLetters reports whether a queue is not empty. Once it is, its component's warning about
+// the letters that it wrote is out of date.
+func holdsLetters(q *deadletter.Queue) bool {
+	s, err := q.Stats()
+	return err != nil || s.Letters > 0
+}
+
+// account has Env.Account see the counts of a component before and after it stops.
+func (r *Reporter) account() {
+	if r.env.Account != nil {
+		r.env.Account(r.Status)
+	}
+}
+
+// forget takes a source or sink that has ended out of its map in Components.
+func forget[C any](r *Reporter, components map[string]C, name string) {
+	r.account()
+	defer r.account()
+	r.running.mu.Lock()
+	defer r.running.mu.Unlock()
+	delete(components, name)
+}
+
+func (r *Reporter) markRenaming() {
+	r.running.mu.Lock()
+	defer r.running.mu.Unlock()
+	r.renaming = true
 }

@@ -30,7 +30,7 @@ func Rewind(ctx context.Context, sources source.Kinds, store *persistence.Store,
 			required = append(required, channel.StateName())
 		}
 	}
-	stopped := &Agent{name: a.Name, identity: a.Identity}
+	stopped := &scope{name: a.Name, identity: a.Identity}
 	spec := &source.Spec{
 		Agent: a.Name, Name: c.Name, Settings: stopped.sourceSettings(c), Compat: a.Compat,
 		Dir: filepath.Join(dir, "agents", a.StateName(), c.StateName()), AgentIdentity: a.Identity, Identity: c.Identity,

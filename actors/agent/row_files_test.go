@@ -38,7 +38,7 @@ a1.sinks.k1.hdfs.path = file://` + out
 	}, defined(t, out, conf))
 	must(err)
 	defer stop(g)
-	n.Until("all is committed", func() bool { return g.Status().Ledger.Delivered == 500 })
+	n.Until("all is committed", func() bool { return g.Report.Status().Ledger.Delivered == 500 })
 	rows, _ := filepath.Glob(filepath.Join(out, ".*.rows.tmp"))
 	if len(rows) != 1 {
 		t.Fatalf("row files: %v, want one", rows)
@@ -50,7 +50,7 @@ a1.sinks.k1.hdfs.path = file://` + out
 	without.Sinks = nil
 	must(g.Apply(t.Context(), without))
 	text, _ := errors.AsType[stopreport.UnpublishedError](reported)
-	if held, _ := g.Held(); held != 500 || !strings.Contains(string(text), rows[0]) {
+	if held, _ := g.Report.Held(); held != 500 || !strings.Contains(string(text), rows[0]) {
 		t.Fatalf("it holds %d events and reports %v; want 500 in %s", held, reported, rows[0])
 	}
 	_, err = os.Stat(rows[0])
@@ -61,7 +61,7 @@ a1.sinks.k1.hdfs.path = file://` + out
 	must(g.Apply(t.Context(), defined(t, out, conf)))
 	g.Remove(t.Context())
 	published, _ := filepath.Glob(filepath.Join(out, "*.bz2"))
-	if held, _ := g.Held(); held != 0 || reported != nil || len(published) != 1 {
+	if held, _ := g.Report.Held(); held != 0 || reported != nil || len(published) != 1 {
 		t.Errorf("after the sink was back: it holds %d events, reports %v and has published %v", held, reported, published)
 	}
 }

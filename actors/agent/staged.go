@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,18 +9,28 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
+	"sync"
 
-	"github.com/sluicehq/sluice/actors/sink"
-	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
-// stagingDir has a directory for each sink with the files that it has committed but not
-// yet uploaded to S3. Their events are in no channel any more.
-func (g *Agent) stagingDir() string { return filepath.Join(g.env.Dir, "staging", g.StateName()) }
+// staging counts the events that an agent's sinks have committed to files in scope.stagingDir, and
+// not yet uploaded to S3. It is safe for concurrent use.
+type staging struct {
+	env *scope
+	// carried is what was staged when the agent started. It does not change.
+	carried int64
+	losses  stagingLosses
+}
 
-// stagedEvents counts the events in those files, by the state name of the sink.
+func newStaging(env *scope) *staging {
+	sg := &staging{env: env}
+	sg.carried = sg.countOrWarn().total()
+	return sg
+}
+
+// stagedEvents counts the events in staged files, by the state name of the sink.
 type stagedEvents map[string]int64
 
 func (s stagedEvents) total() (events int64) {
@@ -31,9 +40,9 @@ func (s stagedEvents) total() (events int64) {
 	return events
 }
 
-// staged leaves out the sinks that have no staged events.
-func (g *Agent) staged() (stagedEvents, error) {
-	dirs, err := os.ReadDir(g.stagingDir())
+// count leaves out the sinks that have no staged events.
+func (sg *staging) count() (stagedEvents, error) {
+	dirs, err := os.ReadDir(sg.env.stagingDir())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -42,7 +51,7 @@ func (g *Agent) staged() (stagedEvents, error) {
 		if !dir.IsDir() {
 			continue
 		}
-		events, readErr := g.env.Kinds.Sinks.StagedEvents(g.env.Store, g.StateName(), dir.Name(), filepath.Join(g.stagingDir(), dir.Name()))
+		events, readErr := sg.env.Kinds.Sinks.StagedEvents(sg.env.Store, sg.env.stateName(), dir.Name(), filepath.Join(sg.env.stagingDir(), dir.Name()))
 		if err = errors.Join(err, readErr); events > 0 {
 			counts[dir.Name()] = events
 		}
@@ -50,34 +59,21 @@ func (g *Agent) staged() (stagedEvents, error) {
 	return counts, err
 }
 
-// stagedOrWarn is staged for callers that go on with what could be counted.
-func (g *Agent) stagedOrWarn() stagedEvents {
-	counts, err := g.staged()
+// countOrWarn is count for callers that go on with what could be counted.
+func (sg *staging) countOrWarn() stagedEvents {
+	counts, err := sg.count()
 	if err != nil {
-		g.env.Log.Warn("cannot count the events staged for S3", "agent", g.name, "err", err)
+		sg.env.Log.Warn("cannot count the events staged for S3", "agent", sg.env.name, "err", err)
 	}
 	return counts
 }
 
-// uploader is the running sink that will upload the files staged under name, or nil. Behind
-// a topic channel a sink has another state, without their records. Under mu.
-func (g *Agent) uploader(name string) *sink.Member {
-	for _, p := range g.sinks {
-		for i, m := range p.spec.Members {
-			if m.StateName() == name && p.kinds[i].Has(kinds.StagesLocally) && m.Channel.Topic() == nil {
-				return m
-			}
-		}
-	}
-	return nil
-}
-
-// warnOfStrandedFiles logs the staged files that no sink will upload. Under mu.
-func (g *Agent) warnOfStrandedFiles() {
-	for name, events := range g.stagedOrWarn() {
-		if g.halted || g.uploader(name) == nil {
-			g.env.Log.Warn("a removed or changed sink left files that are not uploaded to S3; run it again with its name, type and channel to upload them",
-				"agent", g.name, "sink", g.nameOf(kinds.Sink, name), "events", events, "staging", filepath.Join(g.stagingDir(), name))
+// warnOfStrandedFiles logs the staged files that no sink will upload. Under running.mu.
+func (r *Reporter) warnOfStrandedFiles() {
+	for name, events := range r.staging.countOrWarn() {
+		if r.running.halted || r.running.uploader(name) == nil {
+			r.env.Log.Warn("a removed or changed sink left files that are not uploaded to S3; run it again with its name, type and channel to upload them",
+				"agent", r.env.name, "sink", r.env.nameOf(kinds.Sink, name), "events", events, "staging", filepath.Join(r.env.stagingDir(), name))
 		}
 	}
 }
@@ -91,14 +87,14 @@ type uploadCount struct {
 
 // holdStaged moves the events that are not in S3 yet from delivered to held. It reads after
 // the counters in s were read, so it can understate what is delivered, but not overstate it.
-// Under mu.
-func (g *Agent) holdStaged(s *Status) {
-	staged, _ := g.staged() // Held and Stop report the error
+// Under running.mu.
+func (r *Reporter) holdStaged(s *Status) {
+	staged, _ := r.staging.count() // Held and Stop report the error
 	held := staged.total()
-	for _, p := range g.sinks {
+	for _, p := range r.running.sinks {
 		for i, m := range p.spec.Members {
 			own := m.Unpublished()
-			if held += own; g.uploader(m.StateName()) != nil {
+			if held += own; r.running.uploader(m.StateName()) != nil {
 				own = staged[m.StateName()]
 				delete(staged, m.StateName())
 			}
@@ -107,13 +103,13 @@ func (g *Agent) holdStaged(s *Status) {
 		}
 	}
 	for state, events := range staged {
-		name := g.nameOf(kinds.Sink, state)
+		name := r.env.nameOf(kinds.Sink, state)
 		c := stopped(name+" (staged)", "file")
 		c.Durable, c.Size, c.Ledger = true, events, Ledger{Carried: events, Held: events}
 		c.Reason = fmt.Sprintf("%d events are staged for S3, and wait until there is an hdfs sink %s again", events, name)
 		s.Channels = append(s.Channels, c)
 	}
-	s.Ledger.holdDelivered(g.carried, held, g.losses.counts().total())
+	s.Ledger.holdDelivered(r.staging.carried, held, r.staging.losses.counts().total())
 }
 
 func (u *uploadCount) hold(k *SinkStatus, held, lost int64) {
@@ -136,66 +132,42 @@ func (l *Ledger) holdDelivered(carried, held, lost int64) {
 	l.Unaccounted += lost
 }
 
-// UploadNow has the sinks close their open files for S3, if the channels are empty.
-func (g *Agent) UploadNow() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if events, err := g.inChannels(); err != nil || events > 0 {
-		return
-	}
-	for name := range g.stagedOrWarn() {
-		if m := g.uploader(name); m != nil {
-			m.CloseFiles()
-		}
-	}
-}
-
-// uploadGrace is how long a sink has after the drain to abort its uploads and store its state.
-const uploadGrace = 3 * time.Second
-
-// drainUploads halts a sink that stages files, and lets it upload them until the deadline
-// of ctx. It does nothing for another sink.
-func (g *Agent) drainUploads(ctx, grace context.Context, p sinkPart) (halted bool) {
-	_, bounded := ctx.Deadline()
-	if !bounded || !slices.ContainsFunc(p.spec.Members, func(m *sink.Member) bool {
-		_, err := os.Stat(filepath.Join(g.stagingDir(), m.StateName()))
-		return err == nil && m.Channel.Topic() == nil // another node can finish a topic's files
-	}) {
-		return false
-	}
-	p.ref.Drain(ctx)
-	if p.ref.Halt(ctx) != nil {
-		grace, cancel := context.WithTimeout(grace, uploadGrace)
-		defer cancel()
-		_ = p.ref.Halt(grace) // LeftBehind tells what it could not upload
-	}
-	return true
-}
-
-// leftStaged describes the events that are staged after a stop, or were lost there.
-func (g *Agent) leftStaged() error {
-	staged, err := g.staged()
+// describeLeft describes the events that are staged after a stop, or were lost there.
+func (sg *staging) describeLeft() error {
+	staged, err := sg.count()
 	for _, name := range slices.Sorted(maps.Keys(staged)) {
 		err = errors.Join(err, fmt.Errorf("%d events of sink %s.%s are not in S3; keep %s, and run the sink again to upload them",
-			staged[name], g.name, g.nameOf(kinds.Sink, name), filepath.Join(g.stagingDir(), name)))
+			staged[name], sg.env.name, sg.env.nameOf(kinds.Sink, name), filepath.Join(sg.env.stagingDir(), name)))
 	}
-	lost := g.losses.counts()
+	lost := sg.losses.counts()
 	for _, name := range slices.Sorted(maps.Keys(lost)) {
-		err = errors.Join(err, fmt.Errorf("sink %s.%s: %s", g.name, g.nameOf(kinds.Sink, name), describeLoss(lost[name])))
+		err = errors.Join(err, fmt.Errorf("sink %s.%s: %s", sg.env.name, sg.env.nameOf(kinds.Sink, name), describeLoss(lost[name])))
 	}
 	return err
 }
 
-// LeftBehind says which events were lost with a memory channel or a staging file, or are left staged for S3.
-// It waits for dead letters that are being written, and after Drain for a Stop that is late with them.
-func (g *Agent) LeftBehind() error {
-	g.mu.Lock()
-	due := g.emptiedBy
-	g.mu.Unlock()
-	if wait := time.Until(due); wait > 0 {
-		task.WaitAtMost(g.emptied, wait)
+// stagingLosses keeps what each sink has lost on the way to S3, also after the sink is
+// changed or removed.
+type stagingLosses struct {
+	bySink sync.Map // name → *api.Losses
+}
+
+func (s *stagingLosses) of(sink string) *api.Losses {
+	losses, _ := s.bySink.LoadOrStore(sink, new(api.Losses))
+	return losses.(*api.Losses)
+}
+
+// counts leaves out the sinks that have lost nothing.
+func (s *stagingLosses) counts() stagedEvents {
+	counts := stagedEvents{}
+	for sink, losses := range s.bySink.Range {
+		if events := losses.(*api.Losses).Events(); events > 0 {
+			counts[sink.(string)] = events
+		}
 	}
-	g.emptying.Lock()
-	defer g.emptying.Unlock()
-	return g.leftBehind
+	return counts
+}
+
+func describeLoss(events int64) string {
+	return fmt.Sprintf("%d events count as lost: their files were deleted or cut short before they reached S3; the log has the details", events)
 }

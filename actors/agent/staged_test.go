@@ -49,8 +49,8 @@ func TestStagedEventsAreHeldUntilTheirObjectExists(t *testing.T) {
 	shows := func(what string, held, delivered int64, reason string) {
 		t.Helper()
 		n.Until(what, func() bool {
-			s := g.Status()
-			all, err := g.Held()
+			s := g.Report.Status()
+			all, err := g.Report.Held()
 			return err == nil && all == held && s.Ledger.Held == held && s.Ledger.Delivered == delivered && s.Ledger.Unaccounted == 0 &&
 				s.Sinks[0].Counts.EventDrainSuccess == delivered && strings.Contains(s.Sinks[0].Reason+s.Channels[len(s.Channels)-1].Reason, reason)
 		})
@@ -67,8 +67,8 @@ func TestStagedEventsAreHeldUntilTheirObjectExists(t *testing.T) {
 
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	if g.Stop(ctx); g.LeftBehind() == nil || !strings.Contains(g.LeftBehind().Error(), "30 events of sink a1.k1 are not in S3") {
-		t.Errorf("the stop reports %v", g.LeftBehind())
+	if g.Stop(ctx); g.Report.LeftBehind() == nil || !strings.Contains(g.Report.LeftBehind().Error(), "30 events of sink a1.k1 are not in S3") {
+		t.Errorf("the stop reports %v", g.Report.LeftBehind())
 	}
 	local := defined(t, t.TempDir(), "a1.sources.r1.maxTotalEvents = 0\na1.sinks.k1.type = hdfs\na1.sinks.k1.hdfs.path = file://"+t.TempDir())
 	local.Sources = nil
@@ -95,7 +95,7 @@ func TestAnAgentThatEndsUploadsItsOpenFile(t *testing.T) {
 			n := channeltest.Open(t, t.TempDir())
 			defer n.Close()
 			g := start(t, n, stagingAgent(t, "k1", "lake"))
-			n.Until("all is staged", func() bool { return g.Status().Channels[0].Ledger.Delivered == 30 })
+			n.Until("all is staged", func() bool { return g.Report.Status().Channels[0].Ledger.Delivered == 30 })
 			n.Until("the object exists", func() bool {
 				end(g) // a removal asks again and again
 				return name == "stop" || len(server.Objects("logs/")) == 1
@@ -103,7 +103,7 @@ func TestAnAgentThatEndsUploadsItsOpenFile(t *testing.T) {
 			if name != "stop" {
 				stop(g)
 			}
-			if err := g.LeftBehind(); err != nil || len(server.Objects("logs/")) != 1 {
+			if err := g.Report.LeftBehind(); err != nil || len(server.Objects("logs/")) != 1 {
 				t.Errorf("the stop reports %v, with %d objects", err, len(server.Objects("logs/")))
 			}
 		})
@@ -137,7 +137,7 @@ func TestEventsOfADamagedStagingFileAreLostAndNotDelivered(t *testing.T) {
 			end := sync.OnceFunc(func() { stop(g) })
 			defer end()
 			n.Until("all is staged", func() bool {
-				s := g.Status()
+				s := g.Report.Status()
 				return s.Channels[0].Ledger.Delivered == 30 && s.Sinks[0].Ledger.Held == 30
 			})
 			if c.stopped || c.outage {
@@ -156,17 +156,17 @@ func TestEventsOfADamagedStagingFileAreLostAndNotDelivered(t *testing.T) {
 			if c.stopped {
 				a.Sources = nil
 				g = start(t, n, a)
-			} else if l := g.Status().Ledger; l.Delivered != 0 {
+			} else if l := g.Report.Status().Ledger; l.Delivered != 0 {
 				t.Errorf("before the file is closed, the ledger is %+v", l)
 			}
 			n.Until("the loss shows", func() bool {
 				g.UploadNow()
-				s := g.Status()
+				s := g.Report.Status()
 				return s.Ledger.Unaccounted == 30 && s.Ledger.Delivered == 0 && s.Ledger.Held == 0 && strings.Contains(s.Sinks[0].Reason, "30 events count as lost")
 			})
 			server.SetFault(nil)
-			if end(); g.LeftBehind() == nil || !strings.Contains(g.LeftBehind().Error(), "sink a1.k1: 30 events count as lost") {
-				t.Errorf("the stop reports %v", g.LeftBehind())
+			if end(); g.Report.LeftBehind() == nil || !strings.Contains(g.Report.LeftBehind().Error(), "sink a1.k1: 30 events count as lost") {
+				t.Errorf("the stop reports %v", g.Report.LeftBehind())
 			}
 		})
 	}

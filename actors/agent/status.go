@@ -67,7 +67,7 @@ type SourceStatus struct {
 	Busy bool `json:"busy,omitempty"`
 	// LastEvent is when it last did, to the second.
 	LastEvent time.Time `json:"lastEvent,omitzero"`
-	// Files counts the files of a running source that reads some; Agent.Files lists them.
+	// Files counts the files of a running source that reads some; Components.Files lists them.
 	Files *api.FileList `json:"files,omitempty"`
 	// Dropped are records that a rule left out, by the rule: an interceptor's
 	// name, "selector", "optional channel c2".

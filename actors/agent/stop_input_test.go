@@ -72,10 +72,10 @@ a1.channels.c1.transactionCapacity = 100`, sent))
 			if kind != "exec" {
 				sendLines(t, address, sent)
 			}
-			n.Until("the channel is full", func() bool { return g.Status().Sources[0].BlockedBy != "" })
+			n.Until("the channel is full", func() bool { return g.Report.Status().Sources[0].BlockedBy != "" })
 			g.Remove(t.Context())
-			if held, err := g.Held(); held != sent || err != nil || g.LeftBehind() != nil {
-				t.Errorf("%d of %d events are on disk (%v), and it reports %v", held, sent, err, g.LeftBehind())
+			if held, err := g.Report.Held(); held != sent || err != nil || g.Report.LeftBehind() != nil {
+				t.Errorf("%d of %d events are on disk (%v), and it reports %v", held, sent, err, g.Report.LeftBehind())
 			}
 		})
 	}
@@ -97,10 +97,10 @@ func TestABacklogThatDoesNotFitInMemoryBecomesDeadLetters(t *testing.T) {
 			if kind != "exec" {
 				sendLines(t, address, sent)
 			}
-			n.Until("the channel is full", func() bool { return g.Status().Sources[0].BlockedBy != "" })
+			n.Until("the channel is full", func() bool { return g.Report.Status().Sources[0].BlockedBy != "" })
 			g.Remove(t.Context())
-			held, err := g.Held()
-			dead, left := letters(t, n, "r1.source"), fmt.Sprint(g.LeftBehind())
+			held, err := g.Report.Held()
+			dead, left := letters(t, n, "r1.source"), fmt.Sprint(g.Report.LeftBehind())
 			if err != nil || dead == 0 || held+dead < sent || strings.Contains(left, "lost") {
 				t.Errorf("of %d events, %d are in the channel (%v) and %d are dead letters; it reports %s", sent, held, err, dead, left)
 			}
@@ -118,14 +118,14 @@ a1.channels.c1.kafka.bootstrap.servers = `+silent.Addr().String())
 	defer n.Close()
 	g := start(t, n, a)
 	sendLines(t, address, 7)
-	n.Until("the lines are read", func() bool { return g.Status().Sources[0].Ledger.Received == 7 })
+	n.Until("the lines are read", func() bool { return g.Report.Status().Sources[0].Ledger.Received == 7 })
 	if err := os.MkdirAll(filepath.Join(n.Dir, "dead-letters", "a1", "r1.source.jsonl"), 0o700); err != nil { // it cannot be written
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	if g.Stop(ctx); !strings.Contains(fmt.Sprint(g.LeftBehind()), "lost at least 7 events") {
-		t.Errorf("with 7 lines for a broker that does not answer, the stop reports %v", g.LeftBehind())
+	if g.Stop(ctx); !strings.Contains(fmt.Sprint(g.Report.LeftBehind()), "lost at least 7 events") {
+		t.Errorf("with 7 lines for a broker that does not answer, the stop reports %v", g.Report.LeftBehind())
 	}
 }
 
@@ -159,11 +159,11 @@ a1.channels.c1.kafka.bootstrap.servers = %s`, t.TempDir(), sent, broker.ListenAd
 			if kind != "exec" {
 				sendLines(t, address, sent)
 			}
-			n.Until("a batch waits", func() bool { return g.Status().Sources[0].Ledger.Held > 0 })
+			n.Until("a batch waits", func() bool { return g.Report.Status().Sources[0].Ledger.Held > 0 })
 			ctx, cancel := context.WithTimeout(t.Context(), 6*time.Second)
 			defer cancel()
 			g.Stop(ctx)
-			if left := fmt.Sprint(g.LeftBehind()); !strings.HasPrefix(left, fmt.Sprint(sent, " events did not reach")) || strings.Contains(left, "lost") {
+			if left := fmt.Sprint(g.Report.LeftBehind()); !strings.HasPrefix(left, fmt.Sprint(sent, " events did not reach")) || strings.Contains(left, "lost") {
 				t.Fatalf("the stop reports %s, want %d dead letters", left, sent)
 			}
 			answers.Store(true)
@@ -189,7 +189,7 @@ func redriveSource(t *testing.T, n *channeltest.Node, g *agent.Agent) {
 	for line := range bytes.Lines(text) {
 		all = append(all, deadletter.Decode(line))
 	}
-	source, _ := g.Source("r1")
+	source, _ := g.Components.Source("r1")
 	redriver, err := source.Redriver(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -249,7 +249,7 @@ func TestACommandThatNeverStopsNeitherDelaysAStopNorFloodsTheChannel(t *testing.
 			log := new(bytes.Buffer)
 			n.Log = slog.New(slog.NewTextHandler(log, nil))
 			g := start(t, n, a)
-			n.Until("the channel is full", func() bool { return g.Status().Sources[0].BlockedBy != "" })
+			n.Until("the channel is full", func() bool { return g.Report.Status().Sources[0].BlockedBy != "" })
 			g.Stop(t.Context())
 			most := int64(10 * os.Getpagesize()) // the lines of six pipes
 			if got := letters(t, n, "c1"); got < 2000 || got > most || strings.Contains(log.String(), "did not stop in time") {
@@ -268,9 +268,9 @@ a1.sources.r1.deadLetter.maxBytes = 1`)
 	n := channeltest.Open(t, t.TempDir())
 	defer n.Close()
 	g := start(t, n, a)
-	n.Until("the queue is full", func() bool { return strings.Contains(g.Status().Sources[0].Reason, "queue is full") })
-	if g.Stop(t.Context()); letters(t, n, "r1.source") != 500 || g.LeftBehind() != nil {
-		t.Errorf("%d of 500 lines are dead letters, and the stop reports %v", letters(t, n, "r1.source"), g.LeftBehind())
+	n.Until("the queue is full", func() bool { return strings.Contains(g.Report.Status().Sources[0].Reason, "queue is full") })
+	if g.Stop(t.Context()); letters(t, n, "r1.source") != 500 || g.Report.LeftBehind() != nil {
+		t.Errorf("%d of 500 lines are dead letters, and the stop reports %v", letters(t, n, "r1.source"), g.Report.LeftBehind())
 	}
 }
 
@@ -283,12 +283,12 @@ func TestLeftBehindWaitsForDeadLettersThatAreBeingWritten(t *testing.T) {
 	n := channeltest.Open(t, t.TempDir())
 	defer n.Close()
 	g := start(t, n, a)
-	n.Until("the channel is full", func() bool { return g.Status().Channels[0].Size == events })
+	n.Until("the channel is full", func() bool { return g.Report.Status().Channels[0].Size == events })
 	var stopping sync.WaitGroup
 	defer stopping.Wait()
 	stopping.Go(func() { g.Stop(t.Context()) })
 	n.Until("the first letters are written", func() bool { return letters(t, n, "c1") > 0 })
-	if err := g.LeftBehind(); err == nil || letters(t, n, "c1") != events {
+	if err := g.Report.LeftBehind(); err == nil || letters(t, n, "c1") != events {
 		t.Errorf("it reports %v with %d of %d letters written", err, letters(t, n, "c1"), events)
 	}
 }
@@ -312,7 +312,7 @@ func TestASenderThatNeverStopsIsCutOffBetweenLines(t *testing.T) {
 			}
 		}
 	}()
-	n.Until("the channel is full", func() bool { return g.Status().Sources[0].BlockedBy != "" })
+	n.Until("the channel is full", func() bool { return g.Report.Status().Sources[0].BlockedBy != "" })
 	g.Stop(t.Context())
 	text, err := os.ReadFile(filepath.Join(n.Dir, "dead-letters", "a1", "c1.jsonl"))
 	if err != nil {

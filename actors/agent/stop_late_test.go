@@ -31,7 +31,7 @@ a1.channels.c1.transactionCapacity = 100`, lines))
 			if kind != "exec" {
 				sendLines(t, address, lines)
 			}
-			n.Until("the channel is full", func() bool { return g.Status().Sources[0].BlockedBy != "" })
+			n.Until("the channel is full", func() bool { return g.Report.Status().Sources[0].BlockedBy != "" })
 			test(t, n, g, kind)
 		})
 	}
@@ -40,7 +40,7 @@ a1.channels.c1.transactionCapacity = 100`, lines))
 // kept counts the events in the channel and the source's dead letters.
 func kept(t *testing.T, n *channeltest.Node, g *agent.Agent) int64 {
 	t.Helper()
-	return g.Status().Sources[0].Ledger.Delivered + letters(t, n, "r1.source")
+	return g.Report.Status().Sources[0].Ledger.Delivered + letters(t, n, "r1.source")
 }
 
 // A node closes its store as soon as LeftBehind returns.
@@ -52,7 +52,7 @@ func TestAStopWithoutTimeKeepsABacklog(t *testing.T) {
 		g.Drain(over, over, true)
 		var stopping task.Group
 		stopping.Start(func() { g.Stop(over) })
-		left := g.LeftBehind()
+		left := g.Report.LeftBehind()
 		stopping.Wait()
 		if got := kept(t, n, g); got != sent || left != nil {
 			t.Errorf("%d of %d events are kept, and the stop reports %v", got, sent, left)
@@ -71,7 +71,7 @@ func TestABacklogThatItsChannelRefusesAtAStopBecomesDeadLetters(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		g.Stop(ctx)
-		if got, left := kept(t, n, g), fmt.Sprint(g.LeftBehind()); got < sent || strings.Contains(left, "lost") {
+		if got, left := kept(t, n, g), fmt.Sprint(g.Report.LeftBehind()); got < sent || strings.Contains(left, "lost") {
 			t.Errorf("%d of %d events are kept, and the stop reports %s", got, sent, left)
 		}
 	})
@@ -80,7 +80,7 @@ func TestABacklogThatItsChannelRefusesAtAStopBecomesDeadLetters(t *testing.T) {
 func TestASourceThatIsCutOffKeepsWhatItHasReadAndReportsTheRest(t *testing.T) {
 	const sent = 10_000 // more than a source reads at once, and less than a pipe holds
 	backlogged(t, sent, func(t *testing.T, n *channeltest.Node, g *agent.Agent, kind string) {
-		read := g.Status().Sources[0].Ledger.Received
+		read := g.Report.Status().Sources[0].Ledger.Received
 		resume, err := n.Tree.Pause("agent/a1/channel/c1")
 		if err != nil {
 			t.Fatal(err)
@@ -89,10 +89,10 @@ func TestASourceThatIsCutOffKeepsWhatItHasReadAndReportsTheRest(t *testing.T) {
 		defer cancel()
 		var stopping task.Group
 		stopping.Start(func() { g.Stop(ctx) })
-		n.Until("the source is cut off", func() bool { return g.Status().Sources[0].Ledger.DeadLettered > 0 })
+		n.Until("the source is cut off", func() bool { return g.Report.Status().Sources[0].Ledger.DeadLettered > 0 })
 		resume()
 		stopping.Wait()
-		got, left := kept(t, n, g), fmt.Sprint(g.LeftBehind())
+		got, left := kept(t, n, g), fmt.Sprint(g.Report.LeftBehind())
 		if got < read || kind == "exec" && got < sent || (got < sent) != strings.Contains(left, "lost") || !strings.Contains(left, "dead letters") {
 			t.Errorf("of %d events %d were read, and %d are kept; the stop reports %s", sent, read, got, left)
 		}

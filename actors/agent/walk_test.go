@@ -297,7 +297,7 @@ func (w *walk) try(what string, conf map[string]string) bool {
 	}
 	defer w.stop(g)
 	w.node.Until(what, func() bool {
-		s := g.Status()
+		s := g.Report.Status()
 		for _, p := range partsOf(s) {
 			if p.State != agent.Running && p.State != agent.Done && (!remote || !strings.HasPrefix(p.Reason, "connecting")) {
 				w.t.Errorf("%s validates, and %s is %s: %.200s", what, p.Name, p.State, p.Reason)

@@ -315,7 +315,7 @@ func (h *agentHost) tappable() []tap.Component {
 	agents, _ := h.running()
 	var list []tap.Component
 	for _, a := range agents {
-		list = append(list, tap.ComponentsOf(h.env.Config.Name, a.Definition())...)
+		list = append(list, tap.ComponentsOf(h.env.Config.Name, a.Components.Definition())...)
 	}
 	return list
 }

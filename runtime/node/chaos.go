@@ -51,12 +51,12 @@ func registerLocalFaults(r *faults.Registry, env *environment, cluster *membersh
 	env.tree.EnableFaults()
 	actors := faults.Actors{Tree: env.tree, HasSink: func(agent, sink string) bool {
 		a, ok := running(agent)
-		return ok && slices.ContainsFunc(a.Definition().Sinks, func(c topologies.Component) bool { return c.Name == sink })
+		return ok && slices.ContainsFunc(a.Components.Definition().Sinks, func(c topologies.Component) bool { return c.Name == sink })
 	}}
 	actors.BeforeSuspend = func(path string) {
 		name, _, _ := strings.Cut(strings.TrimPrefix(path, "agent/"), "/")
 		if a, ok := running(name); ok {
-			a.Status() // the agent keeps its channels' counts for the time of the fault
+			a.Report.Status() // the agent keeps its channels' counts for the time of the fault
 		}
 	}
 	clock := faults.Clock{Points: env.tree.Faults(), Retention: func() (time.Duration, string) {

@@ -395,7 +395,7 @@ func (d deployments) Released(ctx context.Context, s deploy.Share) error {
 // held is how many events an agent of this node has yet to deliver; 0 if that is unknown.
 func (h *agentHost) held(agent string) (events int64) {
 	if a, runs := h.Agent(agent); runs {
-		events, _ = a.Held()
+		events, _ = a.Report.Held()
 	}
 	return events
 }
@@ -403,11 +403,11 @@ func (h *agentHost) held(agent string) (events int64) {
 // emptied says whether an agent takes nothing new and has delivered all it held.
 func (h *agentHost) emptied(agent string) bool {
 	a, runs := h.Agent(agent)
-	if !runs || len(a.Definition().Sources) > 0 {
+	if !runs || len(a.Components.Definition().Sources) > 0 {
 		return false
 	}
 	a.UploadNow()
-	held, err := a.Held()
+	held, err := a.Report.Held()
 	return err == nil && held == 0
 }
 

@@ -63,7 +63,7 @@ func (r *reporter) statusWith(kafka *admin.KafkaStatus) admin.Status {
 		Started: r.env.started, Draining: draining, Insecure: r.env.Config.InsecurePublic,
 	}
 	for _, a := range agents {
-		st := a.Status()
+		st := a.Report.Status()
 		s.Agents = append(s.Agents, st)
 		s.Ledger.Add(st.Ledger)
 	}

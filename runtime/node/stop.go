@@ -39,7 +39,7 @@ func (n *Node) Stop(ctx context.Context) error {
 func (h *agentHost) LeftBehind() (err error) {
 	agents, _ := h.running()
 	for _, a := range agents {
-		err = errors.Join(err, a.LeftBehind())
+		err = errors.Join(err, a.Report.LeftBehind())
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -69,10 +69,10 @@ func (h *agentHost) tellHeld(p topologies.Plan) {
 		if !runs || c.Category != kinds.Channel || c.Action != topologies.Stop && c.Action != topologies.Restart {
 			continue
 		}
-		holds := a.Holds
+		holds := a.Report.Holds
 		agentStays := slices.ContainsFunc(p.Changes, func(o topologies.Change) bool { return o.Agent == agent && o.Action != topologies.Stop })
 		if c.Action == topologies.Stop && agentStays {
-			holds = a.HoldsIfRemoved
+			holds = a.Report.HoldsIfRemoved
 		}
 		if held := holds(name); held != "" {
 			c.Why = strings.TrimPrefix(c.Why+"; "+held, "; ")

@@ -66,7 +66,7 @@ func (a componentAPI) details(w http.ResponseWriter, r *http.Request) {
 	path := r.URL.Query().Get("path")
 	auditAs(w, componentPath{fmt.Sprintf("%.200s", path)})
 	if running, component, ok := a.agentOf(path); ok {
-		if details, ok := cmp.Or(a.o.Diagnostics, new(diagnostics.Node)).Component(running.Definition(), component); ok {
+		if details, ok := cmp.Or(a.o.Diagnostics, new(diagnostics.Node)).Component(running.Components.Definition(), component); ok {
 			answer(w, http.StatusOK, details)
 			return
 		}

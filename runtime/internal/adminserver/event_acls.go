@@ -21,7 +21,7 @@ func (s *Server) runningAgent(name string) (a agenttopics.Agent, runs bool) {
 	if !runs {
 		return a, false
 	}
-	a.Agent, a.OwnCluster = running.Definition(), s.o.Reporter.Details().OwnCluster
+	a.Agent, a.OwnCluster = running.Components.Definition(), s.o.Reporter.Details().OwnCluster
 	for _, t := range s.image().Topics() {
 		a.Topics = append(a.Topics, t.Name)
 	}

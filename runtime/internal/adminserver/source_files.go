@@ -25,7 +25,7 @@ func (a componentAPI) files(w http.ResponseWriter, r *http.Request) {
 		conclude(w, nil, noComponent(path))
 		return
 	}
-	switch list, err := running.Files(name, limit); {
+	switch list, err := running.Components.Files(name, limit); {
 	case err != nil:
 		conclude(w, nil, noComponent(path))
 	case list == nil:

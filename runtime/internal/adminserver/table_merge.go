@@ -38,7 +38,7 @@ func (a tableAPI) startMerge(w http.ResponseWriter, r *http.Request) {
 	path := admin.SinkPath(q.Agent, q.Sink)
 	job, err := admin.TableMerge{}, agent.ErrNoComponent
 	if running, _, ok := componentAPI(a).agentOf(path); ok {
-		job, err = running.StartMerge(q.Sink, q.Column)
+		job, err = running.Components.StartMerge(q.Sink, q.Column)
 	}
 	switch {
 	case errors.Is(err, agent.ErrNoComponent):
@@ -53,7 +53,7 @@ func (a tableAPI) startMerge(w http.ResponseWriter, r *http.Request) {
 func (a tableAPI) merge(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	if running, _, ok := componentAPI(a).agentOf(admin.SinkPath(q.Get("agent"), q.Get("sink"))); ok {
-		if job, ok := running.Merge(q.Get("sink"), q.Get("id")); ok {
+		if job, ok := running.Components.Merge(q.Get("sink"), q.Get("id")); ok {
 			answer(w, http.StatusOK, job)
 			return
 		}

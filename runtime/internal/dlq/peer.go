@@ -47,7 +47,7 @@ func (s *Service) ServePeer(ctx context.Context, q PeerRequest) ([]deadletter.Ou
 // topicSink is nil unless this node runs the sink, behind a topic channel.
 func (s *Service) topicSink(agent, name string) *sink.Member {
 	if owner, runs := s.agents(agent); runs {
-		return owner.TopicSink(name)
+		return owner.Components.TopicSink(name)
 	}
 	return nil
 }

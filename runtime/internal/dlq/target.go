@@ -39,7 +39,7 @@ func isRefusal(err error) bool {
 
 func (s *Service) target(ctx context.Context, queue deadletter.Name, request DeadLetterRedrive, dial Dial, peers *peerhttp.Network) (target, error) {
 	owner, runs := s.agents(queue.Agent)
-	if request.Topic == "" && !queue.Source && (!runs || owner.TopicSink(queue.Component) != nil) {
+	if request.Topic == "" && !queue.Source && (!runs || owner.Components.TopicSink(queue.Component) != nil) {
 		to := clusterSink{s, peers, queue}
 		if _, err := to.deliver(ctx, nil); err == nil {
 			return &topicSinkTarget{sink: queue.Component, queue: s.store.Queue(queue), deliver: to.deliver}, nil
@@ -47,7 +47,7 @@ func (s *Service) target(ctx context.Context, queue deadletter.Name, request Dea
 	}
 	var from source.Ref
 	if runs && queue.Source {
-		from, runs = owner.Source(queue.Component)
+		from, runs = owner.Components.Source(queue.Component)
 	}
 	switch {
 	case request.Topic != "" && queue.Source && !request.Unredacted && (!runs || from.Masks()):
@@ -60,7 +60,7 @@ func (s *Service) target(ctx context.Context, queue deadletter.Name, request Dea
 	case queue.Source:
 		return &sourceTarget{source: from, unredacted: request.Unredacted}, nil
 	}
-	to, err := owner.RedriveChannel(queue.Component)
+	to, err := owner.Components.RedriveChannel(queue.Component)
 	if err != nil {
 		return nil, invalid("%w", err)
 	}
@@ -85,10 +85,10 @@ func (t sinkTarget) close() {}
 
 func (t sinkTarget) send(ctx context.Context, letters []deadletter.Letter) ([]bool, error) {
 	sink := cmp.Or(letters[0].Sink, t.sink)
-	if !t.agent.InOneGroup(sink, t.sink) {
+	if !t.agent.Components.InOneGroup(sink, t.sink) {
 		sink = t.sink // it has left the group, or was renamed
 	}
-	return nil, t.agent.RedriveToSink(ctx, sink, letters)
+	return nil, t.agent.Components.RedriveToSink(ctx, sink, letters)
 }
 
 // sourceTarget is the interceptors, selector and channels of a source.

@@ -11,7 +11,7 @@ func (s *Service) unmaskedIn(queue deadletter.Name) func(*deadletter.Letter) boo
 		return func(*deadletter.Letter) bool { return false }
 	}
 	if owner, runs := s.agents(queue.Agent); runs {
-		if from, runs := owner.Source(queue.Component); runs {
+		if from, runs := owner.Components.Source(queue.Component); runs {
 			return from.Unmasked()
 		}
 	}

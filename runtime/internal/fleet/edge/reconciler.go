@@ -206,7 +206,7 @@ func (r *reconciler) describe(name string, w revision, err error) fleet.HostTopo
 	t := fleet.HostTopology{Name: name, Version: r.running[name].Version, Draining: r.retiring.events(name)}
 	for _, a := range r.running[name].Agents {
 		if running, ok := r.node.Agent(a.Name); ok {
-			t.Draining += running.Status().Draining
+			t.Draining += running.Report.Status().Draining
 		}
 	}
 	if err != nil && !errors.Is(err, deploy.ErrDraining) {

@@ -75,7 +75,7 @@ func (r *retiring) with(ctx context.Context, old revision, stays agentSet) revis
 			continue
 		}
 		unread, behind := running.FinishReading(ctx)
-		input := abandonedInput{agent: a, lostEvents: running.WatchLostInput()}
+		input := abandonedInput{agent: a, lostEvents: running.Components.WatchLostInput()}
 		if behind {
 			input.bytes = unread
 			r.link.log.Warn("the sources of a removed agent leave a part of their files unread", "agent", a.Name, "bytes", unread)
@@ -161,7 +161,7 @@ func (r *retiring) done(name string, now time.Time) bool {
 		return true
 	}
 	running.UploadNow()
-	done := d.step(running.Deliverable(), isDelivering(running.Status()) || r.link.Failure() != nil, r.node.Drain, now)
+	done := d.step(running.Report.Deliverable(), isDelivering(running.Report.Status()) || r.link.Failure() != nil, r.node.Drain, now)
 	if done && d.events > 0 {
 		r.link.log.Warn("a removed agent has delivered nothing for --drain, and stops; deploy it again to deliver its events", "agent", name, "events", d.events)
 	}
@@ -181,7 +181,7 @@ func (r *retiring) events(topology string) (events int64) {
 	for _, a := range r.byTopology[topology].Agents {
 		held := int64(0)
 		if running, ok := r.node.Agent(a.Name); ok {
-			held = running.Deliverable()
+			held = running.Report.Deliverable()
 		}
 		events += max(held, 1)
 	}
