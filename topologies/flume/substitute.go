@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/encoding/eventtime"
 	"github.com/sluicehq/sluice/internal/java/javaprops"
 	"github.com/sluicehq/sluice/topologies/internal/redact"
 )
@@ -181,6 +182,15 @@ func (s *substitutor) prefixed(prefix, name string) (string, bool) {
 		ok = false
 	}
 	return found, ok
+}
+
+// javaDate formats now by a pattern of Java's SimpleDateFormat. It is false for an invalid pattern.
+func javaDate(pattern string, now time.Time) (string, bool) {
+	format, err := eventtime.ParseDateFormat(pattern, eventtime.SimpleDate, now.Location())
+	if err != nil || pattern == "" {
+		return "", false
+	}
+	return string(format.Append(nil, now)), true
 }
 
 // platform answers ${java:…} with what runs instead of Java.

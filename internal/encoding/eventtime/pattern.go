@@ -5,8 +5,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/sluicehq/sluice/internal/java/javalocale"
 )
 
 // Dialect says whose letters a date pattern uses.
@@ -51,7 +49,7 @@ func ParseDateFormat(pattern string, d Dialect, zone *time.Location) (*DateForma
 		c := pattern[i]
 		switch {
 		case c == '\'':
-			text, n, ok := javalocale.Quoted(pattern[i:])
+			text, n, ok := quoted(pattern[i:])
 			if !ok {
 				return nil, fmt.Errorf("date pattern %q: the quote at character %d is not closed", pattern, i+1)
 			}
@@ -76,6 +74,23 @@ func ParseDateFormat(pattern string, d Dialect, zone *time.Location) (*DateForma
 		f.parts[i].joined = f.parts[i].numeric(d) && f.parts[i+1].numeric(d)
 	}
 	return f, nil
+}
+
+// quoted reads a date pattern's 'text', in which two quotes are one, or two quotes alone.
+func quoted(s string) (text string, used int, ok bool) {
+	if strings.HasPrefix(s, "''") {
+		return "'", 2, true
+	}
+	for i := 1; i < len(s); i++ {
+		if s[i] != '\'' {
+			continue
+		}
+		if i+1 == len(s) || s[i+1] != '\'' {
+			return strings.ReplaceAll(s[1:i], "''", "'"), i + 1, true
+		}
+		i++
+	}
+	return "", 0, false
 }
 
 func (f *DateFormat) text(s string) {

@@ -53,20 +53,3 @@ func Default() *Names {
 
 // SetDefault changes [Default].
 func SetDefault(n *Names) { processDefault.Store(n) }
-
-// Quoted reads a date pattern's 'text', in which two quotes are one, or two quotes alone.
-func Quoted(s string) (text string, used int, ok bool) {
-	if strings.HasPrefix(s, "''") {
-		return "'", 2, true
-	}
-	for i := 1; i < len(s); i++ {
-		if s[i] != '\'' {
-			continue
-		}
-		if i+1 == len(s) || s[i+1] != '\'' {
-			return strings.ReplaceAll(s[1:i], "''", "'"), i + 1, true
-		}
-		i++
-	}
-	return "", 0, false
-}
