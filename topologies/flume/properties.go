@@ -53,7 +53,7 @@ type lexer struct {
 // parse reads data as properties; with blocks not nil also the block dialect.
 func parse(file string, data []byte, b *blocks, left int) *lexer {
 	l := &lexer{file: file, data: textfile.Clean(data), line: 1, blocks: b, left: left}
-	if bytes.HasPrefix(data, []byte("\xef\xbb\xbf")) {
+	if len(textfile.TrimBOM(data)) < len(data) {
 		l.fault("SL0135", topologies.Note, l.here(), 0, "the file begins with a byte order mark, which is skipped",
 			"save the file as UTF-8 without a mark", "treat the mark as part of the first key and lose that line")
 	}

@@ -8,6 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/sluicehq/sluice/internal/text/textfile"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/internal/redact"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -246,5 +247,5 @@ func (r *yamlReader) fileReference(path string) (string, error) {
 	if len(text) > secretMax {
 		return "", fmt.Errorf("${file:%s} is larger than %d KiB", path, secretMax>>10)
 	}
-	return strings.TrimRight(strings.TrimPrefix(string(text), "\ufeff"), "\r\n"), nil
+	return strings.TrimRight(string(textfile.TrimBOM(text)), "\r\n"), nil
 }

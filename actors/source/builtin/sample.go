@@ -3,7 +3,6 @@ package builtin
 import (
 	"bytes"
 	"context"
-	"errors"
 	"log/slog"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
 	"github.com/sluicehq/sluice/actors/source/internal/multiline"
 	"github.com/sluicehq/sluice/internal/java/charsets"
+	"github.com/sluicehq/sluice/internal/text/textfile"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -42,7 +42,7 @@ func SplitSample(s topologies.Settings, text []byte, log *slog.Logger, each func
 			name = s.String(property)
 		}
 	}
-	if csv != nil && !s.Has("inputCharset") {
+	if has(s, "inputCharset") && !s.Has("inputCharset") {
 		name = fileio.MarkedCharset(text, utf8Charset()).Name()
 	}
 	text, err := decodeSample(name, text)
@@ -76,15 +76,14 @@ func SplitSample(s topologies.Settings, text []byte, log *slog.Logger, each func
 
 func decodeSample(name string, text []byte) ([]byte, error) {
 	charset, err := charsets.Lookup(name)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case !charset.UTF8():
-		if known, mark := charset.Sniff(text); known != nil {
-			return known.Decode(nil, text[mark:]), nil
-		}
-	case bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff")):
-		return nil, errors.New("the text is in UTF-16; state that as its character set")
+	}
+	if charset.UTF8() {
+		return textfile.Decode(text), nil
+	}
+	if known, mark := charset.Sniff(text); known != nil {
+		return known.Decode(nil, text[mark:]), nil
 	}
 	return text, nil
 }

@@ -1,19 +1,18 @@
 // Package jsonscan validates a JSON text (RFC 8259) and finds fields in it, in one pass and
-// without allocating. encoding/json does neither. Readers with a grammar of their own, such as
-// the http source, use its functions for strings.
+// without allocating. encoding/json/jsontext can do that too, at twice the CPU. Readers with a
+// grammar of their own, such as the http source, use its functions for strings.
 package jsonscan
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"slices"
+
+	"github.com/sluicehq/sluice/internal/text/textfile"
 )
 
 // DepthMax is how deeply arrays and objects may nest.
 const DepthMax = 512
-
-const byteOrderMark = "\ufeff"
 
 // Span is where a value stands in the text, with its quotes if it is a string. The zero Span
 // is a value that is not there.
@@ -91,11 +90,7 @@ func (s *Scanner) Top() Span { return s.top }
 func (s *Scanner) Scan(text []byte) bool {
 	clear(s.fields)
 	s.text, s.tooDeep, s.root.field = text, false, -1
-	start := 0
-	if bytes.HasPrefix(text, []byte(byteOrderMark)) {
-		start = len(byteOrderMark)
-	}
-	start = skipSpace(text, start)
+	start := skipSpace(text, len(text)-len(textfile.TrimBOM(text)))
 	end := s.value(start, &s.root, 0)
 	if end < 0 {
 		return false
@@ -108,7 +103,7 @@ func (s *Scanner) Scan(text []byte) bool {
 func Valid(text []byte) bool {
 	var s Scanner
 	if s.Scan(text) {
-		return !bytes.HasPrefix(text, []byte(byteOrderMark))
+		return len(textfile.TrimBOM(text)) == len(text)
 	}
 	return s.tooDeep && json.Valid(text)
 }

@@ -9,20 +9,24 @@ import (
 	"os"
 
 	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 
 	"github.com/sluicehq/sluice/internal/encoding/bounded"
 )
 
-// Clean returns text without a byte order mark and with LF at the end of each line, where
-// it had CRLF or CR. UTF-16 with a mark, which PowerShell writes, becomes UTF-8. All other
-// bytes are kept, valid or not, and so are the line numbers.
+// TrimBOM returns UTF-8 text without its byte order mark. It does not allocate.
+func TrimBOM(text []byte) []byte { return bytes.TrimPrefix(text, []byte("\ufeff")) }
+
+// Decode returns text without a byte order mark, and in UTF-8 if that was the mark of UTF-16,
+// which PowerShell writes. Other text keeps its bytes, valid or not.
+func Decode(text []byte) []byte {
+	decoded, _, _ := transform.Bytes(unicode.BOMOverride(transform.Nop), text) // invalid UTF-16 is replaced, not refused
+	return decoded
+}
+
+// Clean is [Decode] with LF at the end of each line, where it had CRLF or CR. Line numbers stay.
 func Clean(text []byte) []byte {
-	if bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff")) {
-		if decoded, err := unicode.UTF16(unicode.BigEndian, unicode.ExpectBOM).NewDecoder().Bytes(text); err == nil {
-			text = decoded
-		}
-	}
-	text = bytes.TrimPrefix(text, []byte("\ufeff"))
+	text = Decode(text)
 	if bytes.IndexByte(text, '\r') < 0 {
 		return text
 	}

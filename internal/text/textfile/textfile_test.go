@@ -20,6 +20,14 @@ func TestCleanUndoesWhatEditorsDo(t *testing.T) {
 	}
 }
 
+func TestOnlyTheMarkIsTakenFromInvalidOrShortText(t *testing.T) {
+	for text, want := range map[string]string{"\ufeffcaf\xe9": "caf\xe9", "\ufeff": "", "": "", "\xef\xbb": "\xef\xbb", "a\ufeff": "a\ufeff"} {
+		if decoded, trimmed := textfile.Decode([]byte(text)), textfile.TrimBOM([]byte(text)); string(decoded) != want || string(trimmed) != want {
+			t.Errorf("%q: Decode = %q, TrimBOM = %q, want %q", text, decoded, trimmed, want)
+		}
+	}
+}
+
 func TestReadingStopsAtTheLimit(t *testing.T) {
 	if _, err := textfile.ReadAll(strings.NewReader("1234"), "f", 4); err != nil {
 		t.Error(err)

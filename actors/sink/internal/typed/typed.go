@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 	"github.com/sluicehq/sluice/internal/schema/formats"
+	"github.com/sluicehq/sluice/internal/text/textfile"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -53,7 +54,7 @@ func Body(ctx context.Context, d *schema.Decoder, s *record.Slab, i int) ([]byte
 
 // ReadPlain returns a body that is JSON without a schema. input names the setting that would allow others.
 func ReadPlain(body []byte, input string) (datum.Value, error) {
-	v, err := datum.FromJSON(datum.Any, bytes.TrimPrefix(body, []byte("\ufeff")))
+	v, err := datum.FromJSON(datum.Any, textfile.TrimBOM(body))
 	switch {
 	case err != nil && bytes.HasPrefix(body, []byte{0}):
 		return v, fmt.Errorf("the body is %w; if it has a schema id, set %s = registry", err, input)

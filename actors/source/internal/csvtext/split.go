@@ -14,6 +14,8 @@ import (
 	"fmt"
 	"strings"
 	"unsafe"
+
+	"github.com/sluicehq/sluice/internal/text/textfile"
 )
 
 // delimiters are those that are recognized without a setting.
@@ -22,15 +24,13 @@ var delimiters = []string{",", ";", "\t", "|"}
 var (
 	errSeveralRecords = errors.New("the body has more than one record")
 	errCarriageReturn = errors.New("lines end with a carriage return alone; convert the file to line feeds")
-
-	byteOrderMark = []byte("\ufeff")
 )
 
 func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
 // trim removes a byte order mark and the line end.
 func trim(record []byte) []byte {
-	return bytes.TrimRight(bytes.TrimPrefix(record, byteOrderMark), "\r\n")
+	return bytes.TrimRight(textfile.TrimBOM(record), "\r\n")
 }
 
 // Quoting is the state at the end of a line.

@@ -7,7 +7,6 @@
 package lineparse
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"log/slog"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/internal/recordfield"
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/reject"
+	"github.com/sluicehq/sluice/internal/text/textfile"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -35,8 +35,7 @@ const (
 )
 
 var (
-	byteOrderMark = []byte("\ufeff")
-	marked        = []byte("true")
+	marked = []byte("true")
 
 	errEmpty = errors.New("the line is empty")
 	// errNoEvent is the result for a CSV line that is blank or names the columns.
@@ -138,7 +137,7 @@ func (in *Interceptor) parse(batch *record.Slab, i int) error {
 
 // trimLine removes what Windows programs put around a line.
 func trimLine(body []byte) []byte {
-	line := bytes.TrimPrefix(body, byteOrderMark)
+	line := textfile.TrimBOM(body)
 	for len(line) > 0 && (line[len(line)-1] == '\r' || line[len(line)-1] == '\n') {
 		line = line[:len(line)-1]
 	}

@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/sluicehq/sluice/internal/encoding/jsonscan"
+	"github.com/sluicehq/sluice/internal/text/textfile"
 )
 
 // levelsMax is how often a text is unescaped, for JSON in a string of JSON. What has escapes
@@ -143,7 +144,7 @@ func (e *edit) appendQuote(dst []byte) []byte {
 
 // inJSON searches text if it is a JSON object or array, and reports whether it is.
 func (s *search) inJSON(text []byte, depth int) bool {
-	if t := bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\ufeff"))); len(t) == 0 || t[0] != '{' && t[0] != '[' {
+	if t := bytes.TrimSpace(textfile.TrimBOM(text)); len(t) == 0 || t[0] != '{' && t[0] != '[' {
 		return false
 	}
 	l, before := &s.levels[depth], len(s.edits)
