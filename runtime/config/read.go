@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/internal/text/textfile"
 	"github.com/sluicehq/sluice/runtime/internal/serverprops"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/load"
 )
 
 // Origin says where a setting's value came from.
@@ -159,18 +160,7 @@ func readFile(path string) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	values, err := parseFile(path, content)
-	if err == nil {
-		return values, nil
-	}
-	artifacts := textfile.YAMLArtifacts(content)
-	if a, ok := artifacts.Breaking(); ok {
-		return nil, fmt.Errorf("%s:%d: %s", path, a.Line, a)
-	}
-	if len(artifacts) > 0 {
-		err = fmt.Errorf("%w\n%s:%d: %s", err, path, artifacts[0].Line, artifacts[0])
-	}
-	return nil, err
+	return parseFile(path, content)
 }
 
 func parseFile(path string, content []byte) (map[string]string, error) {
@@ -178,6 +168,9 @@ func parseFile(path string, content []byte) (map[string]string, error) {
 	if err := yaml.NewDecoder(bytes.NewReader(content)).Decode(&doc); err == io.EOF {
 		return nil, nil
 	} else if err != nil {
+		if _, fault := load.ParseYAML(path, content); fault != nil { // err often names no line, or an earlier one
+			return nil, fmt.Errorf("%s:%d: invalid YAML: %s", path, fault.Pos.Line, fault.Message)
+		}
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	top := doc.Content[0]
@@ -211,17 +204,16 @@ func FileWarnings(path string) (warnings []string) {
 		return nil
 	}
 	content, _ := textfile.Read(path, fileMax)
-	values, err := parseFile(path, content)
-	if err != nil {
+	var values map[string]yaml.Node
+	if yaml.Unmarshal(content, &values) != nil {
 		return nil
 	}
-	for _, a := range textfile.YAMLArtifacts(content) {
-		if a.Kind == textfile.TypographicQuote {
-			warnings = append(warnings, fmt.Sprintf("%s:%d: %s", path, a.Line, a))
-		}
-	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		if at, char := textfile.Invisible(values[name]); at >= 0 {
+		value := values[name]
+		if value.Style == 0 && textfile.CurlyQuoted(value.Value) {
+			warnings = append(warnings, fmt.Sprintf("%s:%d: %q begins with a typographic quote, which is part of the text; write straight quotes", path, value.Line, name))
+		}
+		if at, char := textfile.Invisible(value.Value); at >= 0 {
 			warnings = append(warnings, fmt.Sprintf("%s: %q has the invisible character %s; retype the line", path, name, char))
 		}
 	}

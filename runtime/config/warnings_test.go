@@ -14,3 +14,11 @@ func TestAnInvisibleCharacterInASettingIsNamed(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestATypographicQuoteIsNamedUnlessItIsQuoted(t *testing.T) {
+	path := writeFile(t, "settings.yaml", "node: '“n1”'\ndata: “store”\n")
+	want := []string{path + `:2: "data" begins with a typographic quote, which is part of the text; write straight quotes`}
+	if got := config.FileWarnings(path); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -118,13 +118,14 @@ func (l *lexer) lineOfFile() bool {
 
 // skipFence passes over a line of Markdown that was pasted with the configuration.
 func (l *lexer) skipFence() bool {
-	if !textfile.IsFence(string(l.data[l.i:min(len(l.data), l.i+len("```"))])) {
+	const problem, fix = "the line is a Markdown fence", "remove the Markdown fences, and any text outside them"
+	if rest := l.data[l.i:]; !bytes.HasPrefix(rest, []byte("```")) && !bytes.HasPrefix(rest, []byte("~~~")) {
 		return false
 	}
 	if IsMapping(l.file) {
-		l.fault("SL0521", topologies.Error, l.here(), 0, textfile.FenceProblem, textfile.FenceFix, "")
+		l.fault("SL0521", topologies.Error, l.here(), 0, problem, fix, "")
 	} else {
-		l.fault("SL0108", topologies.Warning, l.here(), 0, textfile.FenceProblem, textfile.FenceFix, "ignore this line too")
+		l.fault("SL0108", topologies.Warning, l.here(), 0, problem, fix, "ignore this line too")
 	}
 	for l.i < len(l.data) && !isEOL(l.data[l.i]) {
 		l.i++

@@ -66,9 +66,6 @@ func readYAML(files []flume.File, o Options) (*topologies.Topology, []topologies
 	if !slices.ContainsFunc(r.faults, func(f topologies.Fault) bool { return f.Severity == topologies.Error }) {
 		r.t.Expand(nil)
 	}
-	for _, f := range files {
-		r.faults = explainArtifacts(f, r.faults)
-	}
 	topologies.SortFaults(r.faults)
 	return r.t, r.faults
 }
@@ -142,7 +139,7 @@ func (r *yamlReader) document(f flume.File) {
 			Pos: topologies.Pos{File: f.Name, Line: bad.line, Column: r.bytes(bad.line, bad.column)}})
 		return
 	}
-	r.warnInvisible(root, "")
+	r.warnPasted(root, "")
 	version := false
 	r.fields(root, 1, "the file", func(key, value *yaml.Node) {
 		switch key.Value {
@@ -172,6 +169,34 @@ func (r *yamlReader) document(f flume.File) {
 	if root.Kind == yaml.MappingNode && !version {
 		r.fault("SL0150", root, "the file has no version").Hint = "begin it with version: 1"
 	}
+}
+
+// warnPasted names the characters in n, the value of key, that look like syntax or like nothing
+// but are read as text. A path or a topic would silently name something else.
+func (r *yamlReader) warnPasted(n *yaml.Node, key string) {
+	if at, name := textfile.Invisible(n.Value); at >= 0 && !r.escaped(n) {
+		f := r.fault("SL0570", n, "%q has the invisible character %s", key, name)
+		f.Severity, f.Hint = topologies.Warning, `retype the line; if the character is meant, write it as a \u escape between double quotes`
+	}
+	if n.Style == 0 && textfile.CurlyQuoted(n.Value) {
+		f := r.fault("SL0632", n, "%q begins with a typographic quote, which is part of the text", key)
+		f.Severity, f.Hint = topologies.Note, `write straight quotes: " or '`
+	}
+	for i, child := range n.Content {
+		if n.Kind == yaml.MappingNode && i%2 == 0 {
+			key = child.Value
+		}
+		r.warnPasted(child, key)
+	}
+}
+
+// escaped says whether the invisible characters of a scalar are written as escapes.
+func (r *yamlReader) escaped(n *yaml.Node) bool {
+	if n.Style&yaml.DoubleQuotedStyle == 0 || n.Line > len(r.lines) {
+		return false
+	}
+	at, _ := textfile.Invisible(r.lines[n.Line-1])
+	return at < 0
 }
 
 func (r *yamlReader) unknown(key *yaml.Node, where string, known ...string) {

@@ -30,6 +30,12 @@ func Invisible(s string) (at int, name string) {
 	return at, fmt.Sprintf("%U", r)
 }
 
+// CurlyQuoted reports whether a value begins with a typographic quote, which YAML takes for text.
+func CurlyQuoted(value string) bool {
+	first, _ := utf8.DecodeRuneInString(value)
+	return strings.ContainsRune("“”„‘’", first)
+}
+
 var (
 	// comment is a mark between blanks, or one before a word that is not ASCII: Chinese
 	// and Japanese are written without blanks.

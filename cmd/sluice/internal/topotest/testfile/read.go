@@ -73,14 +73,14 @@ func Parse(path string, text []byte) (*File, []Error) {
 	text = textfile.Clean(text)
 	root, bad := parseYAML(path, text)
 	if bad != nil {
-		return nil, explainArtifacts(path, text, []Error{*bad})
+		return nil, []Error{*bad}
 	}
 	r := &reader{decoder: decoder{file: path}}
 	f := r.root(root)
 	if len(r.errors) == 0 {
 		return f, nil
 	}
-	return nil, explainArtifacts(path, text, tidy(path, r.errors))
+	return nil, tidy(path, r.errors)
 }
 
 func parseYAML(path string, text []byte) (*yaml.Node, *Error) {
@@ -105,20 +105,6 @@ func parseYAML(path string, text []byte) (*yaml.Node, *Error) {
 }
 
 const syntaxHint = `check the indentation (spaces only), and put text with any of : { [ # \ in single quotes`
-
-// explainArtifacts has the errors of a file name what pasting left in it.
-func explainArtifacts(path string, text []byte, errs []Error) []Error {
-	artifacts := textfile.YAMLArtifacts(text)
-	if a, ok := artifacts.Breaking(); ok {
-		return []Error{{topologies.Pos{File: path, Line: a.Line}, a.Problem, a.Fix}}
-	}
-	for i, e := range errs {
-		if a, ok := artifacts.At(e.Pos.Line); ok && e.Pos.File == path {
-			errs[i].Hint = a.String()
-		}
-	}
-	return errs
-}
 
 func notATest(path string) *Error {
 	return &Error{topologies.Pos{File: path}, "this is a topology, not a test file", "write a first test for it with: sluice test --init " + path}
