@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/broker/brokertest"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/health"
 	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -111,7 +111,7 @@ func (c *diskCluster) awaitProblem(of int32, text string) {
 	c.t.Helper()
 	for _, asked := range c.Nodes {
 		eventually(c.t, "health says "+text, func() bool {
-			return slices.ContainsFunc(asked.Watchdog.Problems(of), func(p broker.Problem) bool { return strings.Contains(p.Text, text) && !p.Unready })
+			return slices.ContainsFunc(asked.Watchdog.Problems(of), func(p health.NodeProblem) bool { return strings.Contains(p.Text, text) && !p.Unready })
 		})
 	}
 }

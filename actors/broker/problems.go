@@ -4,20 +4,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/health"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/topologies"
-)
-
-// The causes of a Problem, besides those of package supervise.
-const (
-	causeDisk     = "slow_disk"
-	causeDataDisk = "slow_data_disk"
-	causeOffline  = "offline_disk"
-	causeDamage   = "damaged_replica"
-	causeStore    = "damaged_store"
-	causeLink     = "broken_link"
-	causePeer     = "other_cluster"
 )
 
 const (
@@ -28,50 +17,44 @@ const (
 )
 
 // ActorProblems are the problems of a node's actor tree as the node reports them.
-func ActorProblems(found []supervise.Problem) []Problem {
+func ActorProblems(found []health.NodeProblem) []health.NodeProblem {
 	var r HealthReport
 	for _, p := range found {
 		// An agent decides on readiness itself: another sink of a group may do the work.
-		unready := p.Failed && !p.Under("agent") || p.Cause == supervise.Down && costsLeadership(p)
-		r.add(Problem{
-			Cause: string(p.Cause), Text: p.Path + " " + p.Why, Unready: unready,
-			Actor: p.Path, Kind: p.Kind, Subject: p.Subject, Failed: p.Failed, Background: p.Background,
-			NeedsRestart: p.Failed || p.Hung && !p.Under("agent"), // a component may hang on its server
-		})
+		p.Unready = p.Failed && !p.Under("agent") || p.Cause == health.ActorDown && costsLeadership(p)
+		if !p.Failed && p.Under("agent") {
+			p.NeedsRestart = false // a component may hang on its server
+		}
+		r.add(p)
 	}
 	return r.Problems
 }
 
 // StoreProblems is the damage to a node's store that needs an operator.
-func StoreProblems(store *persistence.Store) []Problem {
+func StoreProblems(store *persistence.Store) []health.NodeProblem {
 	if err := store.Damage(); err != nil {
-		return []Problem{{Cause: causeStore, Text: err.Error()}}
+		return []health.NodeProblem{{Cause: health.DamagedStore, Text: err.Error()}}
 	}
 	return nil
 }
 
-// OfStorage says that p is a slow disk or a damaged store.
-func (p Problem) OfStorage() bool {
-	return p.Cause == causeDisk || p.Cause == causeDataDisk || p.Cause == causeStore
-}
-
 // costsLeadership says whether p is about an actor that a partition's leader needs. Stalled work
 // costs none: its cause is mostly in the data or outside, and would meet the next leader too.
-func costsLeadership(p supervise.Problem) bool {
-	return p.Cause != supervise.Stalled && slices.Contains([]string{"broker", "partition", "controller", "group", "share", "txn"}, p.Kind)
+func costsLeadership(p health.NodeProblem) bool {
+	return p.Cause != health.Stalled && slices.Contains([]string{"broker", "partition", "controller", "group", "share", "txn"}, p.Kind)
 }
 
-// isLike says that q may be counted with p: health judges them the same.
-func (p Problem) isLike(q Problem) bool {
+// areAlike reports whether q may be counted with p: health treats them the same.
+func areAlike(p, q health.NodeProblem) bool {
 	return p.Cause == q.Cause && p.Kind == q.Kind && p.Subject == q.Subject &&
 		p.Failed == q.Failed && p.Background == q.Background && p.NeedsRestart == q.NeedsRestart
 }
 
 // add names a problem, or counts it with the last one that is like it.
-func (r *HealthReport) add(p Problem) {
+func (r *HealthReport) add(p health.NodeProblem) {
 	alike, last := 0, len(r.Problems)-1
 	for i, named := range r.Problems {
-		if named.isLike(p) {
+		if areAlike(named, p) {
 			alike, last = alike+1, i
 		}
 	}

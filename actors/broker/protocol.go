@@ -9,6 +9,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/ask"
+	"github.com/sluicehq/sluice/internal/health"
 	"github.com/sluicehq/sluice/internal/topic/offsetgap"
 	"github.com/sluicehq/sluice/persistence"
 )
@@ -199,23 +200,11 @@ type HealthReport struct {
 	ProbationFor []partition.ID
 	// Offline are its replicas on a failed or missing data disk, and Slow those on a slow one.
 	Offline, Slow ReplicaSet `json:",omitempty"`
-	Problems      []Problem
+	Problems      []health.NodeProblem
 	// Warnings need an operator soon, but keep the node from nothing.
 	Warnings []string `json:",omitempty"`
 	// GroupWarnings name the streams groups that it coordinates and that cannot work.
 	GroupWarnings []string `json:",omitempty"`
-}
-
-// Problem is one thing that keeps a node from doing its work.
-type Problem struct {
-	Cause, Text string
-	More        int  // others like it, which are not named
-	Unready     bool // it fails the node's readiness probe
-
-	// These are set for the problem of an actor, as in supervise.Problem.
-	Actor, Kind, Subject string
-	Failed, Background   bool
-	NeedsRestart         bool // the actor will not recover by itself
 }
 
 // AskChannels asks how far topic channels have read, by these partitions of the topic of groups.

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/actors/txn"
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/health"
 )
 
 const (
@@ -77,7 +78,7 @@ func (w *Watchdog) check() {
 }
 
 // ReportActors tells the other nodes what is wrong with the actors, in place of a watchdog that does not run.
-func (w *Watchdog) ReportActors(found []supervise.Problem) {
+func (w *Watchdog) ReportActors(found []health.NodeProblem) {
 	w.publishHealth(HealthReport{Node: w.env.Node(), Problems: ActorProblems(found)})
 }
 
@@ -90,7 +91,7 @@ func (w *Watchdog) publishHealth(report HealthReport) {
 		}
 	}
 	for _, p := range report.Problems {
-		if !slices.ContainsFunc(before.Problems, func(was Problem) bool { return was.Cause == p.Cause && was.Kind == p.Kind }) {
+		if !slices.ContainsFunc(before.Problems, func(was health.NodeProblem) bool { return was.Cause == p.Cause && was.Kind == p.Kind }) {
 			w.log(slog.LevelWarn, "node unhealthy", "cause", p.Cause, "problem", p.Text)
 		}
 	}
@@ -114,7 +115,7 @@ func (w *Watchdog) checkDisk(report *HealthReport, peers []int32) (giveWay bool)
 	}
 	giveWay, problem := w.disk.sample(report.DiskLatency, others)
 	if problem != "" {
-		report.add(Problem{Cause: causeDisk, Text: problem, Unready: true})
+		report.add(health.NodeProblem{Cause: health.SlowDisk, Text: problem, Unready: true})
 	}
 	for _, p := range StoreProblems(w.env.Store) {
 		report.add(p)
@@ -127,22 +128,22 @@ func (w *Watchdog) checkLinks(report *HealthReport) {
 	w.isolation.check()
 	if w.env.BrokenLinks != nil {
 		for _, problem := range w.env.BrokenLinks() {
-			report.add(Problem{Cause: causeLink, Text: problem})
+			report.add(health.NodeProblem{Cause: health.BrokenLink, Text: problem})
 		}
 	}
 	if w.env.ForeignPeers != nil {
 		for _, problem := range w.env.ForeignPeers() {
-			report.add(Problem{Cause: causePeer, Text: problem})
+			report.add(health.NodeProblem{Cause: health.OtherCluster, Text: problem})
 		}
 	}
 }
 
 // checkReplicas has each replica give way whose disk, actor, coordinator or log is sick.
-func (w *Watchdog) checkReplicas(report *HealthReport, found []supervise.Problem, slow bool) {
-	sick := map[string]supervise.Problem{}
+func (w *Watchdog) checkReplicas(report *HealthReport, found []health.NodeProblem, slow bool) {
+	sick := map[string]health.NodeProblem{}
 	for _, p := range found {
 		if costsLeadership(p) {
-			sick[p.Path] = p
+			sick[p.Actor] = p
 		}
 	}
 	_, all := sick["broker"]
@@ -155,7 +156,7 @@ func (w *Watchdog) checkReplicas(report *HealthReport, found []supervise.Problem
 	w.catalog.replicas(func(r partition.Ref) {
 		own, unfit := sick[r.PID().Id]
 		if len(sick) > 0 {
-			unfit = unfit || slices.ContainsFunc(actorsOn(r.ID()), func(path string) bool { return sick[path].Path != "" })
+			unfit = unfit || slices.ContainsFunc(actorsOn(r.ID()), func(path string) bool { return sick[path].Actor != "" })
 		}
 		if unfit {
 			report.UnfitFor = append(report.UnfitFor, r.ID())
@@ -163,7 +164,7 @@ func (w *Watchdog) checkReplicas(report *HealthReport, found []supervise.Problem
 		unfit = unfit || report.Slow.has(r.ID())
 		stalled := r.Stalled()
 		if stalled {
-			report.add(Problem{Cause: causeLink, Text: fmt.Sprintf("the records of %s did not reach its followers, so it has transferred leadership; check the network", r.ID())})
+			report.add(health.NodeProblem{Cause: health.BrokenLink, Text: fmt.Sprintf("the records of %s did not reach its followers, so it has transferred leadership; check the network", r.ID())})
 		}
 		if stalled || unfit {
 			if w.probations[r.ID()] == nil {
@@ -171,9 +172,9 @@ func (w *Watchdog) checkReplicas(report *HealthReport, found []supervise.Problem
 			}
 			w.probations[r.ID()].update(true)
 		}
-		if damage := r.Check(partition.Checkup{Down: own.Cause == supervise.Down, Unfit: unfit || all || slow, Fit: fit, Works: works}); damage != "" {
+		if damage := r.Check(partition.Checkup{Down: own.Cause == health.ActorDown, Unfit: unfit || all || slow, Fit: fit, Works: works}); damage != "" {
 			report.Damaged = append(report.Damaged, r.ID())
-			report.add(Problem{Cause: causeDamage, Text: fmt.Sprintf("the replica of %s is damaged: %s", r.ID(), damage)})
+			report.add(health.NodeProblem{Cause: health.DamagedReplica, Text: fmt.Sprintf("the replica of %s is damaged: %s", r.ID(), damage)})
 		}
 	})
 	if all || len(report.UnfitFor)+len(report.Damaged) > unfitMax {
@@ -246,13 +247,13 @@ func (w *Watchdog) avoids(id partition.ID, node int32) bool {
 }
 
 // Problems are what a node of the cluster, which may be this one, reports as wrong with itself.
-func (w *Watchdog) Problems(node int32) []Problem {
+func (w *Watchdog) Problems(node int32) []health.NodeProblem {
 	reported := w.report(node).Problems
 	if node != w.env.Node() {
 		return reported
 	}
 	// The tree is more recent than the last report.
-	others := slices.DeleteFunc(slices.Clone(reported), func(p Problem) bool { return p.Actor != "" })
+	others := slices.DeleteFunc(slices.Clone(reported), func(p health.NodeProblem) bool { return p.Actor != "" })
 	return append(others, ActorProblems(w.env.Tree.Problems())...)
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/health"
 )
 
 const (
@@ -23,17 +24,17 @@ type remoteHealth struct {
 }
 
 type remoteFailure struct {
-	kafkaclient.Problem
+	health.Problem
 	shown time.Duration
 }
 
 func (h *remoteHealth) fail(err error, shown time.Duration) {
-	h.failure.Store(&remoteFailure{kafkaclient.Problem{Reason: err.Error(), Since: time.Now()}, shown})
+	h.failure.Store(&remoteFailure{health.Problem{Reason: err.Error(), Since: time.Now()}, shown})
 }
 
 func (h *remoteHealth) recover() { h.failure.Store(nil) }
 
-func (h *remoteHealth) problem() (p *kafkaclient.Problem) {
+func (h *remoteHealth) problem() (p *health.Problem) {
 	if consumer := h.consumer.Load(); consumer != nil {
 		p = consumer.Problem()
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/actors/tap"
+	"github.com/sluicehq/sluice/internal/health"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
@@ -78,7 +79,7 @@ type Member struct {
 	// Identity says where the state of a renamed sink is.
 	Identity topologies.Identity
 
-	trouble atomic.Pointer[Trouble]
+	trouble atomic.Pointer[health.Problem]
 	watched atomic.Pointer[watched]      // the current sink, if it watches its destination
 	inbox   atomic.Pointer[redriveInbox] // of the latest run behind a topic channel
 	merges  merges
@@ -87,18 +88,12 @@ type Member struct {
 // StateName is the name under which the sink's state and staged files are stored.
 func (m *Member) StateName() string { return m.Identity.StateOr(m.Name) }
 
-// Trouble is why a sink does not deliver.
-type Trouble struct {
-	Reason string
-	Since  time.Time // of the first failure in a row
-}
-
 // Trouble is nil while the sink works: also of one member of a group whose
 // others go on.
-func (m *Member) Trouble() *Trouble {
+func (m *Member) Trouble() *health.Problem {
 	if w := m.watched.Load(); w != nil {
 		if p := (*w).Problem(); p != nil {
-			return &Trouble{p.Reason, p.Since}
+			return p
 		}
 	}
 	return m.trouble.Load()
@@ -108,11 +103,7 @@ func (m *Member) Trouble() *Trouble {
 type watched = api.ProblemReporter
 
 func (m *Member) troubled(err error, now time.Time) {
-	t := &Trouble{err.Error(), now}
-	if before := m.trouble.Load(); before != nil {
-		t.Since = before.Since
-	}
-	m.trouble.Store(t)
+	m.trouble.Store(health.After(m.trouble.Load(), err, now))
 }
 
 // Spawn starts the sink or group under the caller.

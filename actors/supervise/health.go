@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/health"
 	"github.com/sluicehq/sluice/internal/task"
 )
 
@@ -19,62 +20,36 @@ const (
 	downChecks, stuckChecks = 2, 4
 	// After hungChecks a stuck actor is not expected to go on by itself.
 	hungChecks = 60
-	// It is crash-looping after len(health.failures) failures within loopWindow, until it has
+	// It is crash-looping after len(actorHealth.failures) failures within loopWindow, until it has
 	// run for loopCalm.
 	loopWindow, loopCalm = time.Minute, 15 * time.Second
 )
 
-// health is what Check remembers of an actor.
-type health struct {
+// actorHealth is what Check remembers of an actor.
+type actorHealth struct {
 	failures [3]time.Time // the newest first
 	received int64
 	checks   int // in a row that saw no progress
 }
 
-func (h *health) failed(at time.Time) {
+func (h *actorHealth) failed(at time.Time) {
 	copy(h.failures[1:], h.failures[:])
 	h.failures[0] = at
 }
 
-// Cause is the kind of a Problem.
-type Cause string
-
-// The causes of a Problem.
-const (
-	Down      Cause = "actor_down"       // it does not run, or does not get to its messages
-	CrashLoop Cause = "actor_crash_loop" // it runs now, but keeps failing
-	Stalled   Cause = "stalled"          // it runs, but some of its Work does not get done
-)
-
-// Problem is an actor that does not do its work. All reports of a node's health are derived from these.
-type Problem struct {
-	Path, Kind string
-	Subject    string // of stalled Work
-	Cause      Cause
-	Failed     bool   // it is down until somebody restarts it
-	Hung       bool   // it has been stuck for hungChecks
-	Background bool   // of stalled Work
-	Why        string // continues a sentence that begins with Path
-}
-
-// Under reports whether the actor is at or below path.
-func (p Problem) Under(path string) bool {
-	return p.Path == path || strings.HasPrefix(p.Path, path+"/")
-}
-
 // Problems lists what is wrong with any actor of the tree, by path.
-func (t *Tree) Problems() []Problem { return t.problems(func(*part) {}) }
+func (t *Tree) Problems() []health.NodeProblem { return t.problems(func(*part) {}) }
 
 // Check counts one check for every actor and all pending Work, and returns the Problems.
 // One caller calls it, about once a second.
-func (t *Tree) Check() []Problem {
+func (t *Tree) Check() []health.NodeProblem {
 	t.checked.Store(true)
 	return t.problems(t.age)
 }
 
 // Monitor stands in while nobody calls Check, and passes the Problems to report: a node may have
 // no watchdog, and a watchdog cannot report its own failure. It returns when done is closed.
-func (t *Tree) Monitor(done <-chan struct{}, report func([]Problem)) {
+func (t *Tree) Monitor(done <-chan struct{}, report func([]health.NodeProblem)) {
 	missed := 0
 	for !task.WaitAtMost(done, checkEvery) {
 		missed++
@@ -88,7 +63,7 @@ func (t *Tree) Monitor(done <-chan struct{}, report func([]Problem)) {
 }
 
 // problems calls visit for each actor before it judges it. A temporary actor affects only its client.
-func (t *Tree) problems(visit func(*part)) (list []Problem) {
+func (t *Tree) problems(visit func(*part)) (list []health.NodeProblem) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := time.Now()
@@ -98,8 +73,8 @@ func (t *Tree) problems(visit func(*part)) (list []Problem) {
 			list = p.appendProblems(list, now)
 		}
 	}
-	slices.SortFunc(list, func(a, b Problem) int {
-		return cmp.Or(strings.Compare(a.Path, b.Path), strings.Compare(a.Why, b.Why))
+	slices.SortFunc(list, func(a, b health.NodeProblem) int {
+		return cmp.Or(strings.Compare(a.Actor, b.Actor), strings.Compare(a.Text, b.Text))
 	})
 	return list
 }
@@ -120,24 +95,24 @@ func (t *Tree) age(p *part) {
 
 func (p *part) isDown() bool { return p.down || p.again != nil }
 
-func (p *part) appendProblems(list []Problem, now time.Time) []Problem {
-	add := func(found Problem) {
-		found.Path, found.Kind = p.Path, p.Kind
+func (p *part) appendProblems(list []health.NodeProblem, now time.Time) []health.NodeProblem {
+	add := func(found health.NodeProblem) {
+		found.Actor, found.Kind, found.Text = p.Path, p.Kind, p.Path+" "+found.Text
 		list = append(list, found)
 	}
 	switch h := &p.health; {
 	case p.State == Failed:
-		add(Problem{Cause: Down, Failed: true, Why: fmt.Sprintf("is FAILED (%s); see sluice actor inspect %s, then restart the node", p.Reason, p.Path)})
+		add(health.NodeProblem{Cause: health.ActorDown, Failed: true, NeedsRestart: true, Text: fmt.Sprintf("is FAILED (%s); see sluice actor inspect %s, then restart the node", p.Reason, p.Path)})
 	case p.isDown() && h.checks >= downChecks:
-		add(Problem{Cause: Down, Why: "is down: " + p.Reason})
+		add(health.NodeProblem{Cause: health.ActorDown, Text: "is down: " + p.Reason})
 	case h.checks >= stuckChecks:
-		add(Problem{Cause: Down, Hung: h.checks >= hungChecks, Why: fmt.Sprintf("is stuck: it has finished no message for %d s", h.checks)})
+		add(health.NodeProblem{Cause: health.ActorDown, NeedsRestart: h.checks >= hungChecks, Text: fmt.Sprintf("is stuck: it has finished no message for %d s", h.checks)})
 	case now.Sub(h.failures[0]) < loopCalm && now.Sub(h.failures[len(h.failures)-1]) < loopWindow:
-		add(Problem{Cause: CrashLoop, Why: "is crash-looping: " + p.Reason})
+		add(health.NodeProblem{Cause: health.ActorCrashLoop, Text: "is crash-looping: " + p.Reason})
 	default:
 		p.eachPending(func(w *Work) {
 			if why := w.stall(); why != "" {
-				add(Problem{Cause: Stalled, Subject: w.Subject, Background: w.Background, Why: why})
+				add(health.NodeProblem{Cause: health.Stalled, Subject: w.Subject, Background: w.Background, Text: why})
 			}
 		})
 	}

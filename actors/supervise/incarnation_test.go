@@ -10,6 +10,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/health"
 )
 
 var slowRestarts = supervise.Policy{Min: 5 * time.Second, Max: 5 * time.Second, GiveUp: 3, Calm: time.Hour}
@@ -37,7 +38,7 @@ func (h *house) checks(n int, want string) {
 	}
 	var got string
 	for _, p := range h.tree.Problems() {
-		got += p.Why
+		got += strings.TrimPrefix(p.Text, p.Actor+" ")
 	}
 	if !strings.HasPrefix(got, want) || want == "" && got != "" {
 		h.t.Errorf("after %d checks: %q, want %q", n, got, want)
@@ -152,7 +153,7 @@ func TestTheMonitorChecksOnlyWhileNobodyElseDoes(t *testing.T) {
 	inHouse(t, slowRestarts, func(t *testing.T, h *house) {
 		h.hiresIdle().Work("loading").Begin()
 		var reports, problems atomic.Int64
-		go h.tree.Monitor(t.Context().Done(), func(found []supervise.Problem) {
+		go h.tree.Monitor(t.Context().Done(), func(found []health.NodeProblem) {
 			reports.Add(1)
 			problems.Store(int64(len(found)))
 		})

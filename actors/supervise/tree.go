@@ -78,7 +78,7 @@ type part struct {
 	gone    chan struct{}
 	down    bool          // see KeepDown
 	client  func() Client // of a temporary actor
-	health  health
+	health  actorHealth
 
 	incarnation *Incarnation // the latest; nil for a temporary actor
 

@@ -10,6 +10,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/health"
 )
 
 func TestUnhealthyNamesActorsThatAreStuckDownOrCrashLooping(t *testing.T) {
@@ -36,8 +37,8 @@ func TestUnhealthyNamesActorsThatAreStuckDownOrCrashLooping(t *testing.T) {
 				time.Sleep(time.Second)
 				got = ""
 				for _, p := range tree.Check() {
-					if p.Cause != supervise.Stalled && p.Under("worker") {
-						got += p.Why
+					if p.Cause != health.Stalled && p.Under("worker") {
+						got += strings.TrimPrefix(p.Text, p.Actor+" ")
 					}
 				}
 			}
@@ -56,8 +57,8 @@ func TestUnhealthyNamesActorsThatAreStuckDownOrCrashLooping(t *testing.T) {
 		system.Root.Send(pid, 70*time.Second)
 		for _, hung := range []bool{false, true} {
 			after(33, "is stuck")
-			if got := tree.Problems()[0]; got.Hung != hung {
-				t.Errorf("%+v: want Hung to be %v", got, hung)
+			if got := tree.Problems()[0]; got.NeedsRestart != hung {
+				t.Errorf("%+v: want NeedsRestart to be %v", got, hung)
 			}
 		}
 		after(6, "")

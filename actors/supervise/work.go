@@ -15,7 +15,7 @@ const (
 
 // Work is something that an actor has to get done, once or repeatedly. It is pending from Begin,
 // or from a failed attempt, until it is Done or its incarnation ends. Pending work that fails or
-// makes no progress is stalled, which is a Problem of its actor; idle work costs nothing.
+// makes no progress is stalled, which is a problem of its actor; idle work costs nothing.
 // Its methods are safe for concurrent use.
 type Work struct {
 	// Subject is what the work is for, if its actor serves several, such as "link/east".

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/internal/health"
 )
 
 // Readiness is the answer of /readyz?verbose.
@@ -68,9 +69,6 @@ func (p NodeProblem) reason() Reason {
 }
 
 func (p NodeProblem) ofAgent() bool { return strings.HasPrefix(p.Actor, "agent/") }
-
-// CauseFenced is the cause of the NodeProblem that each node of a fenced cluster has.
-const CauseFenced = "cluster_fenced"
 
 // Ready says whether the node does all it was asked to.
 func (s Status) Ready() bool {
@@ -166,7 +164,7 @@ func (s Status) appendAgentProblems(reasons []Reason) []Reason {
 		if !p.ofAgent() {
 			continue
 		}
-		if i := slices.IndexFunc(reasons, func(r Reason) bool { return r.Part == p.Actor }); i >= 0 && p.Cause == "actor_down" {
+		if i := slices.IndexFunc(reasons, func(r Reason) bool { return r.Part == p.Actor }); i >= 0 && p.Cause == health.ActorDown {
 			reasons[i].Unhealthy = true
 		} else {
 			reasons = append(reasons, p.reason())

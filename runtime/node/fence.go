@@ -6,6 +6,7 @@ import (
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/health"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -32,7 +33,7 @@ func (m *membership) fenceError() error {
 func (m *membership) reportFence(s *admin.Status) {
 	switch f := m.fence(); {
 	case f.RefusesWrites():
-		s.Problems = append(s.Problems, admin.NodeProblem{Cause: admin.CauseFenced, Text: f.String(), Blocks: true})
+		s.Problems = append(s.Problems, admin.NodeProblem{Cause: health.ClusterFenced, Text: f.String(), Blocks: true})
 	case f.Set():
 		s.Warnings = append(s.Warnings, admin.Reason{Part: "node", State: agent.Running, Reason: f.String()})
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/broker"
-	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/health"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -14,7 +14,7 @@ import (
 // monitorHealth has the actors checked while no watchdog does that. It is no actor, so that the
 // failure of any actor is reported.
 func (r *reporter) monitorHealth() (stop func()) {
-	report := func(found []supervise.Problem) {
+	report := func(found []health.NodeProblem) {
 		if b := r.cluster.Broker(); b != nil {
 			b.Watchdog.ReportActors(found)
 		}
@@ -23,7 +23,7 @@ func (r *reporter) monitorHealth() (stop func()) {
 }
 
 // problems are what is wrong with this node.
-func (r *reporter) problems() []broker.Problem {
+func (r *reporter) problems() []health.NodeProblem {
 	if b := r.cluster.Broker(); b != nil {
 		return b.Watchdog.Problems(b.Catalog.Node())
 	}
@@ -34,9 +34,9 @@ func (r *reporter) problems() []broker.Problem {
 func (r *reporter) Problems() []admin.NodeProblem { return nodeProblems(r.problems()) }
 
 // nodeProblems takes the problems of one node.
-func nodeProblems(problems []broker.Problem) (list []admin.NodeProblem) {
+func nodeProblems(problems []health.NodeProblem) (list []admin.NodeProblem) {
 	// Actors hang on a slow disk after a restart too, and a damaged store does not open again.
-	futile := slices.ContainsFunc(problems, broker.Problem.OfStorage)
+	futile := slices.ContainsFunc(problems, health.NodeProblem.OfStorage)
 	for _, p := range problems {
 		list = append(list, admin.NodeProblem{
 			Cause: p.Cause, Text: problemText(p), Blocks: p.Unready, Actor: p.Actor, Subject: p.Subject,
@@ -77,7 +77,7 @@ func (r *reporter) drainWarnings() []admin.Reason {
 }
 
 // firstFailed describes a FAILED actor that makes the node unready; "" if there is none.
-func firstFailed(problems []broker.Problem) string {
+func firstFailed(problems []health.NodeProblem) string {
 	for _, p := range problems {
 		if p.Failed && p.Unready {
 			return problemText(p)
@@ -86,8 +86,8 @@ func firstFailed(problems []broker.Problem) string {
 	return ""
 }
 
-func problemText(p broker.Problem) string {
-	text := topologies.Redact(p.Text) // a node of an earlier release has not done so
+func problemText(p health.NodeProblem) string {
+	text := topologies.Redact(p.Text) // it may quote a secret that its node does not know
 	if p.More > 0 {
 		text += fmt.Sprintf(" (and %d more)", p.More)
 	}

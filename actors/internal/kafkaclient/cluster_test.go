@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/health"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -177,7 +178,7 @@ func (m *member) wants(values string) {
 }
 
 // wantProblem checks that the reason of p contains text; "" wants no problem.
-func wantProblem(t *testing.T, p *kafkaclient.Problem, text string) {
+func wantProblem(t *testing.T, p *health.Problem, text string) {
 	t.Helper()
 	if (p == nil) != (text == "") || !strings.Contains(fmt.Sprint(p), text) {
 		t.Errorf("the problem is %v, want %q", p, text)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/internal/health"
 	"github.com/sluicehq/sluice/internal/kafka/fetchguard"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies/clientprops"
@@ -99,7 +100,7 @@ type Consumer struct {
 	running chan struct{}   // closed when monitor is set
 	ended   <-chan struct{} // of Run's context
 	commits committer
-	health  health
+	health  consumerHealth
 	session *sessionErrors // of the current client; only Run's goroutine uses the field
 
 	fetchHook fetchHook
@@ -355,12 +356,12 @@ func (c *Consumer) Next(partition Partition) int64 {
 }
 
 // Problem is nil while the Consumer can read.
-func (c *Consumer) Problem() *Problem {
+func (c *Consumer) Problem() *health.Problem {
 	if p := c.health.problem(); p != nil && !c.isRunning() { // the brokers are not found yet
 		return p
 	}
 	if !task.WaitAtMost(c.running, firstProbeWait) {
-		return cmp.Or(c.health.problem(), &Problem{"connecting to Kafka", time.Now()})
+		return cmp.Or(c.health.problem(), &health.Problem{Reason: "connecting to Kafka", Since: time.Now()})
 	}
 	if p := c.monitor.Problem(); p != nil {
 		return p

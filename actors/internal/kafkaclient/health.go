@@ -1,12 +1,14 @@
 package kafkaclient
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/health"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
@@ -17,8 +19,8 @@ var wholeGroup = Partition{Index: -2}
 // partition gives no sign that it works again.
 const failureExpiry = 15 * time.Second
 
-// health holds the current failures of a Consumer, and logs each once.
-type health struct {
+// consumerHealth holds the current failures of a Consumer, and logs each once.
+type consumerHealth struct {
 	log      *slog.Logger
 	mu       sync.Mutex
 	failures map[Partition]failure
@@ -26,12 +28,12 @@ type health struct {
 }
 
 type failure struct {
-	*Problem
+	*health.Problem
 	expires time.Time // zero: it lasts until cleared
 }
 
 // fail notes an error that franz-go retries.
-func (h *health) fail(partition Partition, err error) {
+func (h *consumerHealth) fail(partition Partition, err error) {
 	if partition == wholeGroup {
 		h.note(partition, err.Error(), time.Time{})
 		return
@@ -40,7 +42,7 @@ func (h *health) fail(partition Partition, err error) {
 }
 
 // failForGood notes an error after which the partition is not fetched any more.
-func (h *health) failForGood(partition Partition, err error) {
+func (h *consumerHealth) failForGood(partition Partition, err error) {
 	h.note(partition, readFailure(partition, err), time.Time{})
 }
 
@@ -54,7 +56,7 @@ func readFailure(partition Partition, err error) string {
 	return fmt.Sprintf("cannot read %s: %v", partition, err)
 }
 
-func (h *health) note(partition Partition, reason string, expires time.Time) {
+func (h *consumerHealth) note(partition Partition, reason string, expires time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.expire()
@@ -65,23 +67,23 @@ func (h *health) note(partition Partition, reason string, expires time.Time) {
 	if h.failures == nil {
 		h.failures = map[Partition]failure{}
 	}
-	h.failures[partition] = failure{worsen(before, reason), expires}
+	h.failures[partition] = failure{health.After(before, errors.New(reason), time.Now()), expires}
 }
 
-func (h *health) clear(partition Partition) {
+func (h *consumerHealth) clear(partition Partition) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	delete(h.failures, partition)
 }
 
 // expire forgets old failures. h.mu is held.
-func (h *health) expire() {
+func (h *consumerHealth) expire() {
 	now := time.Now()
 	maps.DeleteFunc(h.failures, func(_ Partition, f failure) bool { return !f.expires.IsZero() && now.After(f.expires) })
 }
 
 // problem is the oldest failure.
-func (h *health) problem() (oldest *Problem) {
+func (h *consumerHealth) problem() (oldest *health.Problem) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.expire()
@@ -96,7 +98,7 @@ func (h *health) problem() (oldest *Problem) {
 // SkippedPrefix begins a reason that is no failure: the component runs on, and health warns of it.
 const SkippedPrefix = "records are missing: "
 
-func (h *health) noteSkipped(what string) {
+func (h *consumerHealth) noteSkipped(what string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.skipped = SkippedPrefix + what

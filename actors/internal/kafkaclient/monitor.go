@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/health"
 	"github.com/sluicehq/sluice/internal/kafka/nullable"
 	"github.com/sluicehq/sluice/internal/security/kdcwait"
 	"github.com/sluicehq/sluice/internal/task"
@@ -38,20 +39,6 @@ const (
 // long enough for a broker to create it, after which the failure is reported.
 const UnknownTopicRetries = 8
 
-// Problem is why a component cannot do its work, and since when.
-type Problem struct {
-	Reason string
-	Since  time.Time
-}
-
-// worsen returns a problem with the given reason that dates from before, if there was one.
-func worsen(before *Problem, reason string) *Problem {
-	if before != nil {
-		return &Problem{reason, before.Since}
-	}
-	return &Problem{reason, time.Now()}
-}
-
 // Monitor probes a cluster over a connection of its own. It is safe for concurrent use.
 type Monitor struct {
 	client  *kgo.Client
@@ -63,7 +50,7 @@ type Monitor struct {
 	done    chan struct{}
 
 	mu      sync.Mutex
-	problem *Problem
+	problem *health.Problem
 	writes  map[*write]bool // in progress
 }
 
@@ -105,7 +92,7 @@ func newMonitor(options []kgo.Opt, log *slog.Logger) (*Monitor, error) {
 		client: client, servers: strings.Join(seeds, ","), log: log, started: time.Now(),
 		probed: make(chan struct{}), done: make(chan struct{}), writes: map[*write]bool{},
 	}
-	m.problem = &Problem{"connecting to Kafka at " + m.servers, m.started}
+	m.problem = &health.Problem{Reason: "connecting to Kafka at " + m.servers, Since: m.started}
 	return m, nil
 }
 
@@ -158,7 +145,7 @@ func (m *Monitor) note(err error, failures int) {
 		if failures == 2 {
 			m.log.Warn("cannot use Kafka; retrying", "err", err)
 		}
-		m.problem = worsen(m.problem, err.Error())
+		m.problem = health.After(m.problem, err, time.Now())
 	}
 }
 
@@ -200,7 +187,7 @@ func (m *Monitor) writesMoved() (moved bool) {
 }
 
 // Problem is nil while the cluster answers and acknowledges writes.
-func (m *Monitor) Problem() *Problem {
+func (m *Monitor) Problem() *health.Problem {
 	if !m.hasProbed() {
 		task.WaitAtMost(m.probed, time.Until(m.started.Add(firstProbeWait)))
 	}
@@ -211,8 +198,8 @@ func (m *Monitor) Problem() *Problem {
 	}
 	for w := range m.writes {
 		if waited := time.Since(w.movedAt); waited > stallAfter {
-			return &Problem{fmt.Sprintf("Kafka at %s has not acknowledged a write for %v; check the topic's leaders and in-sync replicas",
-				m.servers, waited.Round(time.Second)), w.movedAt}
+			return &health.Problem{Reason: fmt.Sprintf("Kafka at %s has not acknowledged a write for %v; check the topic's leaders and in-sync replicas",
+				m.servers, waited.Round(time.Second)), Since: w.movedAt}
 		}
 	}
 	return nil

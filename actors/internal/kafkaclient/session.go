@@ -12,7 +12,7 @@ import (
 // that also reports them may come after the member has rejoined, and nothing would clear them then.
 type sessionErrors struct {
 	group    string
-	health   *health
+	health   *consumerHealth
 	unpolled atomic.Int64 // noted, and still to come from a poll
 }
 

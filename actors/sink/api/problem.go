@@ -1,12 +1,11 @@
 package api
 
-import "time"
+import (
+	"github.com/sluicehq/sluice/internal/health"
+)
 
-// Problem is why a sink cannot deliver, and since when.
-type Problem struct {
-	Reason string
-	Since  time.Time
-}
+// Problem is why a sink cannot deliver (Reason, a string), and since when (Since, a time.Time).
+type Problem = health.Problem
 
 // ProblemReporter is a Sink that knows of a problem before or during a delivery,
 // such as an unreachable server. The node shows it in its health and readiness.

@@ -4,13 +4,12 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/health"
 )
 
-// Problem is why a source cannot do its work, and since when.
-type Problem struct {
-	Reason string
-	Since  time.Time
-}
+// Problem is why a source cannot do its work (Reason, a string), and since when (Since, a time.Time).
+type Problem = health.Problem
 
 // ProblemReporter is a Source whose Run keeps retrying while it cannot read. The
 // node shows the problem in its health. A source that still has one when Run

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/sluicehq/sluice/internal/health"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/security/httpauth"
 )
@@ -37,7 +38,7 @@ func (p *brokerProbe) check() error {
 	// Of all reasons, only these are the broker's. With a full disk it still serves
 	// the reads and deletions that free space, and under a fence what it takes to lift that.
 	s := p.status()
-	s.Problems = slices.DeleteFunc(slices.Clone(s.Problems), func(p admin.NodeProblem) bool { return p.Cause == admin.CauseFenced })
+	s.Problems = slices.DeleteFunc(slices.Clone(s.Problems), func(p admin.NodeProblem) bool { return p.Cause == health.ClusterFenced })
 	own := admin.Status{Draining: s.Draining, Waiting: s.Waiting, Fenced: s.Fenced, Failed: s.Failed, Problems: s.Problems, Store: admin.StoreStatus{Writable: true}}
 	for _, r := range own.Reasons() {
 		if r.Blocks {

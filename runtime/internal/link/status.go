@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
+	"github.com/sluicehq/sluice/internal/health"
 	"github.com/sluicehq/sluice/internal/kafka/brokerid"
 	"github.com/sluicehq/sluice/runtime/internal/link/cluster"
 	"github.com/sluicehq/sluice/runtime/internal/link/cutover"
@@ -115,7 +115,7 @@ func (s *Service) Status(ctx context.Context, name string) (status linkapi.LinkS
 const fetcherActor, syncActor = "link-fetcher", "link-sync"
 
 // problemsOn are those of a node's problems that concern a link.
-func (s *Service) problemsOn(node int32, link string) (list []broker.Problem) {
+func (s *Service) problemsOn(node int32, link string) (list []health.NodeProblem) {
 	for _, p := range s.Broker().Watchdog.Problems(node) {
 		if p.Subject == session.SubjectOf(link) || p.Subject == "" && (p.Actor == fetcherActor || p.Actor == syncActor) {
 			list = append(list, p)

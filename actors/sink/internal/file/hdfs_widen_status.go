@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/private"
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
 	"github.com/sluicehq/sluice/actors/sink/internal/widen"
+	"github.com/sluicehq/sluice/internal/health"
 	"github.com/sluicehq/sluice/internal/pipeline/tablestatus"
 )
 
@@ -174,14 +175,7 @@ func (s *lakeStatus) replaced(size, moved int64) {
 func (s *lakeStatus) fail(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch {
-	case err == nil:
-		s.problem = nil
-	case s.problem == nil:
-		s.problem = &api.Problem{Reason: err.Error(), Since: time.Now()}
-	default:
-		s.problem = &api.Problem{Reason: err.Error(), Since: s.problem.Since}
-	}
+	s.problem = health.After(s.problem, err, time.Now())
 }
 
 // end follows an attempt that has succeeded.

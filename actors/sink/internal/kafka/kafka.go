@@ -62,7 +62,7 @@ func New(s topologies.Settings, env api.Env, topics producer.Topics) (api.Sink, 
 	return &kafka{route: route, writer: writer, monitor: monitor, env: env, loops: loops}, nil
 }
 
-func (k *kafka) Problem() *api.Problem { return (*api.Problem)(k.monitor.Problem()) }
+func (k *kafka) Problem() *api.Problem { return k.monitor.Problem() }
 
 // Abandon lets go of the connections of a sink whose run has failed.
 func (k *kafka) Abandon() { _ = k.Close() }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/internal/health"
 	"github.com/sluicehq/sluice/internal/task"
 )
 
@@ -61,12 +62,5 @@ func (p *Probe) finish(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.running, p.checked = false, time.Now()
-	switch {
-	case err == nil:
-		p.last = nil
-	case p.last == nil:
-		p.last = &api.Problem{Reason: err.Error(), Since: p.checked}
-	default:
-		p.last = &api.Problem{Reason: err.Error(), Since: p.last.Since}
-	}
+	p.last = health.After(p.last, err, p.checked)
 }

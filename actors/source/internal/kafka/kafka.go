@@ -180,7 +180,7 @@ func (k *kafka) Settled(at api.Checkpoint) {
 	}
 }
 
-func (k *kafka) Problem() *api.Problem { return (*api.Problem)(k.consumer.Problem()) }
+func (k *kafka) Problem() *api.Problem { return k.consumer.Problem() }
 
 var _ kafkaclient.SkipReporter = (*kafka)(nil)
 
