@@ -7,15 +7,15 @@ import (
 	"github.com/sluicehq/sluice/actors/source/api"
 )
 
-// State is how a part of an agent is doing.
+// State is how a component of an agent is doing.
 type State string
 
-// The states of a part.
+// The states of a component.
 const (
 	Starting State = "STARTING"
 	Running  State = "RUNNING"
 	Backoff  State = "BACKOFF" // failed, comes back at a later time
-	Failed   State = "FAILED"  // failed and given up
+	Failed   State = "FAILED"  // failed, and is not retried
 	Stopping State = "STOPPING"
 	Stopped  State = "STOPPED" // stopped on purpose
 	Done     State = "DONE"    // a source that has nothing more to read
@@ -52,7 +52,7 @@ type Part struct {
 	Restarts int64     `json:"restarts"`
 	Failure  string    `json:"failure,omitempty"` // the last failure, kept after it has come back
 	Mailbox  int       `json:"mailbox"`           // messages waiting
-	Ledger   Ledger    `json:"ledger"`            // of this part alone
+	Ledger   Ledger    `json:"ledger"`            // of this component alone
 	Paused   bool      `json:"paused,omitempty"`  // see Agent.Pause
 }
 
@@ -80,7 +80,7 @@ type SourceStatus struct {
 	JavaCounters map[string]map[string]string `json:"javaCounters,omitempty"`
 }
 
-// SourceCounts are source.Counters at one moment.
+// SourceCounts are the api.Counters of a source at one moment.
 type SourceCounts struct {
 	EventReceived         int64 `json:"eventReceived"`
 	EventAccepted         int64 `json:"eventAccepted"`
@@ -132,7 +132,7 @@ type SinkStatus struct {
 	Channel string     `json:"channel"`
 	Group   string     `json:"group,omitempty"`
 	Counts  SinkCounts `json:"counts"`
-	// Failed counts events of failed deliveries, DeadLetters records given up,
+	// Failed counts events of failed deliveries, DeadLetters records set aside,
 	// both by reason.
 	Failed      map[string]int64 `json:"failed,omitempty"`
 	DeadLetters map[string]int64 `json:"deadLetters,omitempty"`
@@ -142,7 +142,7 @@ type SinkStatus struct {
 	Tables []TableStatus `json:"tables,omitempty"`
 }
 
-// SinkCounts are sink.Counters at one moment.
+// SinkCounts are the api.Counters of a sink at one moment.
 type SinkCounts struct {
 	ConnectionCreated int64 `json:"connectionCreated"`
 	ConnectionClosed  int64 `json:"connectionClosed"`
@@ -159,7 +159,7 @@ type SinkCounts struct {
 	UnknownFields     int64 `json:"unknownFields,omitempty"`
 }
 
-// Ledger says where every event went. The agent's adds up its parts: an event
+// Ledger says where every event went. The agent's adds up its components: an event
 // that a selector sends to three channels counts as received once and as copied
 // twice, so that each copy has its own end.
 type Ledger struct {

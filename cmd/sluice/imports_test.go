@@ -83,7 +83,7 @@ func TestTheAgentAndTheAdminAPIReachNoConnector(t *testing.T) {
 			}
 		}
 	}
-	for _, pkg := range []string{"actors/agent", "actors/source", "actors/sink", "runtime/admin"} {
+	for _, pkg := range []string{"actors/agent", "actors/source", "actors/sink", "runtime/admin", "runtime/internal/adminserver"} {
 		if imports[pkg] == nil {
 			t.Errorf("there is no package %s", pkg)
 		}

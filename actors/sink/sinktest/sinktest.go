@@ -1,4 +1,4 @@
-// Package sinktest judges a kind of sink: what sink.Sink promises is tried on
+// Package sinktest judges a kind of sink: what api.Sink promises is tried on
 // it, and a sink that is Durable is stopped at every step of its work and must
 // still bring every record exactly once.
 package sinktest
