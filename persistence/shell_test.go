@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/segment"
@@ -203,7 +203,7 @@ func TestAStoreOfAnotherVersionIsToldFromADamagedOne(t *testing.T) {
 			t.Fatalf("format %q: check finds %v, %v", flipped, r.Doubts, err)
 		}
 	}
-	other := fmt.Appendf(nil, "sluice store 99 %08x\n", crc32.Checksum([]byte("sluice store 99"), segment.Table))
+	other := fmt.Appendf(nil, "sluice store 99 %08x\n", checksum.Of([]byte("sluice store 99")))
 	if err := os.WriteFile(path, other, 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -6,8 +6,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
 
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 	"github.com/sluicehq/sluice/internal/encoding/compression"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -26,10 +26,7 @@ const (
 // ErrDamaged matches the error for a file that is not what was written.
 var ErrDamaged = errors.New("damaged")
 
-var (
-	castagnoli = crc32.MakeTable(crc32.Castagnoli)
-	decompress = compression.SharedZstdDecoder(compression.ZstdLimits{Bytes: maxDocumentBytes, Concurrency: 4})
-)
+var decompress = compression.SharedZstdDecoder(compression.ZstdLimits{Bytes: maxDocumentBytes, Concurrency: 4})
 
 // framer makes and reads the frames of one file.
 type framer struct {
@@ -42,8 +39,8 @@ func (f framer) context(position int64, flags byte) []byte {
 	return append(binary.BigEndian.AppendUint64([]byte(f.label), uint64(position)), flags)
 }
 
-func checksum(place, payload []byte) uint32 {
-	return crc32.Update(crc32.Checksum(place, castagnoli), castagnoli, payload)
+func frameSum(place, payload []byte) uint32 {
+	return checksum.Update(checksum.Of(place), payload)
 }
 
 // seal turns file[at:] into a frame.
@@ -62,7 +59,7 @@ func (f framer) seal(file []byte, at int, compress bool) []byte {
 		file = f.cipher.Seal(file[:at], plain, f.context(int64(at), flags))
 		record.PutBuffer(plain)
 	}
-	sum := checksum(f.context(int64(at), flags), file[at:])
+	sum := frameSum(f.context(int64(at), flags), file[at:])
 	return binary.BigEndian.AppendUint32(append(file, flags), sum)
 }
 
@@ -75,7 +72,7 @@ func (f framer) open(frame []byte, position int64, size int) (payload []byte, er
 	payload, flags := frame[:n], frame[n]
 	place := f.context(position, flags)
 	switch {
-	case checksum(place, payload) != binary.BigEndian.Uint32(frame[n+1:]):
+	case frameSum(place, payload) != binary.BigEndian.Uint32(frame[n+1:]):
 		return nil, fmt.Errorf("%w: checksum mismatch in the frame at byte %d", ErrDamaged, position)
 	case flags&^(flagZstd|flagSealed) != frameVersion:
 		return nil, fmt.Errorf("unknown format %#x: upgrade this node", flags)

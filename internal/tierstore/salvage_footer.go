@@ -4,9 +4,9 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"hash/crc32"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -83,13 +83,13 @@ func (f framer) frameSize(data []byte, position int64) int {
 	}
 	// The checksum covers the flags, so there is one with and one without flagZstd.
 	var summed [2]int
-	sums := [2]uint32{checksum(f.context(position, plain), nil), checksum(f.context(position, plain|flagZstd), nil)}
+	sums := [2]uint32{frameSum(f.context(position, plain), nil), frameSum(f.context(position, plain|flagZstd), nil)}
 	for n := 0; n+frameOverhead <= len(data); n++ {
 		if data[n]&^flagZstd != plain {
 			continue
 		}
 		i := data[n] & flagZstd
-		sums[i], summed[i] = crc32.Update(sums[i], castagnoli, data[summed[i]:n]), n
+		sums[i], summed[i] = checksum.Update(sums[i], data[summed[i]:n]), n
 		if sums[i] == binary.BigEndian.Uint32(data[n+1:]) {
 			return n + frameOverhead
 		}

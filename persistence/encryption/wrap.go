@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicehq/sluice/persistence/internal/checksum"
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 )
 
 // Wrapped is the data keys of a Cipher, encrypted with a key of a Keyring. It is not secret.

@@ -4,7 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
+
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 )
 
 // Batch is the bytes of one RecordBatch v2, Kafka's own format: 61 bytes of
@@ -44,8 +45,6 @@ const (
 
 // ErrCorrupt is wrapped by every error about bytes that are no batch.
 var ErrCorrupt = errors.New("corrupt batch")
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func corrupt(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrCorrupt, fmt.Sprintf(format, args...))
@@ -154,7 +153,7 @@ func (b Batch) Validate() error {
 	if err := b.Check(); err != nil {
 		return err
 	}
-	if sum := crc32.Checksum(b[atAttributes:], castagnoli); sum != b.CRC() {
+	if sum := checksum.Of(b[atAttributes:]); sum != b.CRC() {
 		return corrupt("crc %08x at byte %d, computed %08x", b.CRC(), atCRC, sum)
 	}
 	return nil
@@ -173,10 +172,15 @@ func Split(data []byte) (first Batch, rest []byte, err error) {
 	return data[:size:size], data[size:], nil
 }
 
+// SetCRC makes the CRC of a whole batch right.
+func SetCRC(batch []byte) {
+	binary.BigEndian.PutUint32(batch[atCRC:], checksum.Of(batch[atAttributes:]))
+}
+
 // SetLogAppendTime makes ms since the epoch the time of every record, and the
 // CRC right again.
 func SetLogAppendTime(batch []byte, ms int64) {
 	batch[atAttributes+1] |= attributeLogTime
 	binary.BigEndian.PutUint64(batch[atMaxTimestamp:], uint64(ms))
-	binary.BigEndian.PutUint32(batch[atCRC:], crc32.Checksum(batch[atAttributes:], castagnoli))
+	SetCRC(batch)
 }

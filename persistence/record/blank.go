@@ -2,7 +2,6 @@ package record
 
 import (
 	"encoding/binary"
-	"hash/crc32"
 )
 
 // BlankMax is how many offsets a batch can have.
@@ -21,7 +20,7 @@ func Blank(base, end Offset, epoch int32) Batch {
 	for i := 27; i < 57; i++ {
 		b[i] = 0xff // no times, no producer
 	}
-	be.PutUint32(b[atCRC:], crc32.Checksum(b[atAttributes:], castagnoli))
+	SetCRC(b)
 	return b
 }
 

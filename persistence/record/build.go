@@ -2,7 +2,6 @@ package record
 
 import (
 	"encoding/binary"
-	"hash/crc32"
 )
 
 // Builder writes one RecordBatch v2 record by record, uncompressed. It is for
@@ -68,7 +67,7 @@ func (b *Builder) Batch() []byte {
 	put.PutUint16(out[atProducerEpoch:], uint16(epoch))
 	put.PutUint32(out[atBaseSequence:], ^uint32(0))
 	put.PutUint32(out[atCount:], uint32(b.count))
-	put.PutUint32(out[atCRC:], crc32.Checksum(out[atAttributes:], castagnoli))
+	SetCRC(out)
 	return out
 }
 

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"math"
 )
 
@@ -83,7 +82,7 @@ func (v View) putHeader(b []byte, codec Codec) {
 	be.PutUint16(b[atProducerEpoch:], math.MaxUint16) // -1
 	be.PutUint32(b[atBaseSequence:], math.MaxUint32)  // -1
 	be.PutUint32(b[atCount:], uint32(v.Count))
-	be.PutUint32(b[atCRC:], crc32.Checksum(b[atAttributes:], castagnoli))
+	SetCRC(b)
 }
 
 // appendRecords appends the records of v. The headers that all share are

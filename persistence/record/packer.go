@@ -2,7 +2,6 @@ package record
 
 import (
 	"encoding/binary"
-	"hash/crc32"
 	"math"
 )
 
@@ -119,6 +118,6 @@ func (p *Packer) Batch(codec Codec, producer int64, epoch int16, sequence int32)
 	put.PutUint16(out[atProducerEpoch:], uint16(epoch))
 	put.PutUint32(out[atBaseSequence:], uint32(sequence))
 	put.PutUint32(out[atCount:], uint32(p.count))
-	put.PutUint32(out[atCRC:], crc32.Checksum(out[atAttributes:], castagnoli))
+	SetCRC(out)
 	return out, nil
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"io"
 
 	"github.com/sluicehq/sluice/internal/encoding/compression"
@@ -31,7 +30,7 @@ func (b Batch) Recompress(dst []byte, codec Codec, level, limit int) ([]byte, er
 	made, be := out.b[start:], binary.BigEndian
 	be.PutUint32(made[atLength:], uint32(len(made)-lengthFrom))
 	be.PutUint16(made[atAttributes:], b.u16(atAttributes)&^attributeCodec|uint16(codec))
-	be.PutUint32(made[atCRC:], crc32.Checksum(made[atAttributes:], castagnoli))
+	SetCRC(made)
 	return out.b, nil
 }
 

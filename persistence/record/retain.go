@@ -3,7 +3,6 @@ package record
 import (
 	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"math"
 	"slices"
 )
@@ -76,7 +75,7 @@ func (b Batch) Retain(dst, records []byte, keep []bool, horizon int64) ([]byte, 
 		be.PutUint64(out[atMaxTimestamp:], uint64(maxTime))
 	}
 	be.PutUint32(out[atCount:], uint32(count))
-	be.PutUint32(out[atCRC:], crc32.Checksum(out[atAttributes:], castagnoli))
+	SetCRC(out)
 	return dst, nil
 }
 

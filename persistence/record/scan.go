@@ -3,7 +3,6 @@ package record
 import (
 	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"math"
 )
@@ -231,5 +230,5 @@ func SetCreateTime(batch []byte, newest int64) {
 	}
 	batch[atAttributes+1] &^= attributeLogTime
 	binary.BigEndian.PutUint64(batch[atMaxTimestamp:], uint64(newest))
-	binary.BigEndian.PutUint32(batch[atCRC:], crc32.Checksum(batch[atAttributes:], castagnoli))
+	SetCRC(batch)
 }

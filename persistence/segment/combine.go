@@ -2,7 +2,8 @@ package segment
 
 import (
 	"encoding/binary"
-	"hash/crc32"
+
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 )
 
 // Of a text A behind which B stands the checksum follows from those of A and B
@@ -56,8 +57,8 @@ const (
 func (f *Frame) sum() uint32 {
 	p := f.Payload
 	if !f.Summed || len(p) < combineMin {
-		return crc32.Checksum(p, Table)
+		return checksum.Of(p)
 	}
 	rest := batchCRC + 4
-	return combine(crc32.Checksum(p[:rest], Table), binary.BigEndian.Uint32(p[batchCRC:]), len(p)-rest)
+	return combine(checksum.Of(p[:rest]), binary.BigEndian.Uint32(p[batchCRC:]), len(p)-rest)
 }

@@ -1,9 +1,10 @@
 package segment
 
 import (
-	"hash/crc32"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 )
 
 func TestTheChecksumOfAWholeFollowsFromItsParts(t *testing.T) {
@@ -18,8 +19,8 @@ func TestTheChecksumOfAWholeFollowsFromItsParts(t *testing.T) {
 				continue
 			}
 			a, b := text[:at], text[at:n]
-			got := combine(crc32.Checksum(a, Table), crc32.Checksum(b, Table), len(b))
-			if want := crc32.Checksum(text[:n], Table); got != want {
+			got := combine(checksum.Of(a), checksum.Of(b), len(b))
+			if want := checksum.Of(text[:n]); got != want {
 				t.Fatalf("%d bytes cut at %d: %08x, want %08x", n, at, got, want)
 			}
 		}

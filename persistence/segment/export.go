@@ -3,10 +3,10 @@ package segment
 import (
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"os"
 
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 	"github.com/sluicehq/sluice/internal/encoding/sparse"
 	"github.com/sluicehq/sluice/persistence/encryption"
 )
@@ -28,7 +28,7 @@ func (x Export) Payload(p Place) ([]byte, error) {
 		return x.log().readWhole(&file{File: x.File}, []Place{p}, b[:0])
 	}
 	_, err := x.File.ReadAt(b, p.Offset)
-	if err == nil && crc32.Checksum(b, Table) != p.CRC {
+	if err == nil && checksum.Of(b) != p.CRC {
 		err = fmt.Errorf("%w: payload checksum mismatch", ErrFrame)
 	}
 	return b, err

@@ -7,8 +7,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -94,9 +94,6 @@ const (
 	metaMax  = 64 << 20
 )
 
-// Table is the polynomial of every checksum of the store (CRC-32C).
-var Table = crc32.MakeTable(crc32.Castagnoli)
-
 // ErrFrame says that bytes are no frame, or a damaged one.
 var ErrFrame = errors.New("truncated or corrupt frame")
 
@@ -140,7 +137,7 @@ func (f *Frame) appendHead(b []byte, prev uint32) ([]byte, uint32) {
 		b = append(binary.BigEndian.AppendUint64(b, f.Entry), f.Type)
 	}
 	b = append(b, f.Meta...)
-	crc := crc32.Checksum(b[start+12:], Table)
+	crc := checksum.Of(b[start+12:])
 	binary.BigEndian.PutUint32(b[start+8:], crc)
 	return b, crc
 }
@@ -183,7 +180,7 @@ func measure(head []byte) (sizes, error) {
 // Meta and Payload point into raw.
 func (f *Frame) decode(raw []byte, z sizes, prev uint32) error {
 	head := raw[:z.total-z.payload]
-	if crc32.Checksum(head[12:], Table) != z.crc {
+	if checksum.Of(head[12:]) != z.crc {
 		return fmt.Errorf("%w: header checksum mismatch", ErrFrame)
 	}
 	if got := binary.BigEndian.Uint32(head[12:]); got != prev {
@@ -218,7 +215,7 @@ func (f *Frame) decode(raw []byte, z sizes, prev uint32) error {
 	}
 	f.Meta = head[at:end:end]
 	f.Payload = raw[z.total-z.payload : z.total : z.total]
-	if crc32.Checksum(f.Payload, Table) != f.At.CRC {
+	if checksum.Of(f.Payload) != f.At.CRC {
 		return fmt.Errorf("%w: payload checksum mismatch", ErrFrame)
 	}
 	return nil

@@ -3,8 +3,9 @@ package segment
 import (
 	"bytes"
 	"errors"
-	"hash/crc32"
 	"os"
+
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 )
 
 // Overwrite writes payload over the damaged one at p, fsyncs it, and returns the checksum that
@@ -15,7 +16,7 @@ func (l *Log) Overwrite(p Place, payload []byte) (crc uint32, err error) {
 		payload = l.opt.Cipher.Seal(nil, payload, context.of(partPayload, l.gid, p.Segment, p.end()))
 	}
 	l.moving.CompareAndSwap(p.Segment, 0)
-	crc = crc32.Checksum(payload, Table)
+	crc = checksum.Of(payload)
 	d := l.dataDisk(p.Segment)
 	if d == nil {
 		return crc, l.overwrite(p, payload)

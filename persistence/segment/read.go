@@ -2,7 +2,6 @@ package segment
 
 import (
 	"fmt"
-	"hash/crc32"
 	"io"
 	"os"
 	"slices"
@@ -10,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -117,7 +117,7 @@ func (l *Log) readRun(f *file, places []Place, buf []byte, g *gather) ([]byte, e
 		return buf, fmt.Errorf("read %s at %d: %w", f.Name(), places[0].Offset, err)
 	}
 	for _, p := range places {
-		if crc32.Checksum(buf[start:start+int(p.Bytes)], Table) != p.CRC {
+		if checksum.Of(buf[start:start+int(p.Bytes)]) != p.CRC {
 			return buf, fmt.Errorf("read %s at %d: %w: payload checksum mismatch", f.Name(), p.Offset, ErrFrame)
 		}
 		start += int(p.Bytes)
@@ -146,7 +146,7 @@ func (l *Log) readWhole(f *file, places []Place, buf []byte) ([]byte, error) {
 			continue
 		}
 		stored := raw[p.Offset-first.Offset:][:p.Bytes]
-		if crc32.Checksum(stored, Table) != p.CRC {
+		if checksum.Of(stored) != p.CRC {
 			return buf, fmt.Errorf("read %s at %d: %w: payload checksum mismatch", f.Name(), p.Offset, ErrFrame)
 		}
 		if l.opt.Cipher == nil {

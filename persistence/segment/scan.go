@@ -4,10 +4,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"os"
 
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -116,7 +116,7 @@ func (l *Log) read(p Place, buf []byte) ([]byte, error) {
 	if _, err := f.ReadAt(buf[n:], p.Offset); err != nil {
 		return buf[:n], fmt.Errorf("read %s at %d: %w", l.path(p.Segment), p.Offset, err)
 	}
-	if crc32.Checksum(buf[n:], Table) != p.CRC {
+	if checksum.Of(buf[n:]) != p.CRC {
 		return buf[:n], fmt.Errorf("read %s at %d: %w: payload checksum mismatch", l.path(p.Segment), p.Offset, ErrFrame)
 	}
 	return buf, nil

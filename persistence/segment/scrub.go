@@ -3,7 +3,6 @@ package segment
 import (
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"io/fs"
 	"os"
@@ -11,6 +10,7 @@ import (
 	"syscall"
 	"unsafe"
 
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 	"github.com/sluicehq/sluice/persistence/internal/disks"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -107,7 +107,7 @@ func (r *blockReader) checksum(from, to int64) (sum uint32, err error) {
 			}
 		}
 		next := min(to, r.to)
-		sum, from = crc32.Update(sum, Table, r.buf[from-r.from:next-r.from]), next
+		sum, from = checksum.Update(sum, r.buf[from-r.from:next-r.from]), next
 	}
 	return sum, nil
 }

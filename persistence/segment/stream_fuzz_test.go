@@ -3,11 +3,12 @@ package segment
 import (
 	"bytes"
 	"encoding/binary"
-	"hash/crc32"
 	"os"
 	"slices"
 	"testing"
 	"testing/iotest"
+
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 )
 
 // withChecksums corrects the checksums of the frames with which b begins.
@@ -19,8 +20,8 @@ func withChecksums(b []byte) []byte {
 			return b
 		}
 		head := z.total - z.payload
-		binary.BigEndian.PutUint32(rest[16:], crc32.Checksum(rest[head:z.total], Table))
-		binary.BigEndian.PutUint32(rest[8:], crc32.Checksum(rest[12:head], Table))
+		binary.BigEndian.PutUint32(rest[16:], checksum.Of(rest[head:z.total]))
+		binary.BigEndian.PutUint32(rest[8:], checksum.Of(rest[12:head]))
 		rest = rest[z.total:]
 	}
 }

@@ -8,12 +8,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"math"
 	"strings"
 
 	"github.com/sluicehq/sluice/internal/encoding/binread"
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 	"github.com/sluicehq/sluice/internal/encoding/sparse"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/encryption"
@@ -66,8 +66,6 @@ type failure struct {
 func (f *failure) Error() string        { return "the backup failed on the node: " + f.Message }
 func (f *failure) Is(target error) bool { return f.Disk && target == ErrNodeDisk }
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 // writer writes records. Each checksum continues the one before, so that a missing or
 // misplaced record is found as well.
 type writer struct {
@@ -111,7 +109,7 @@ func (w *writer) record(kind byte, payload []byte) error {
 	}
 	b := binary.BigEndian.AppendUint32(append(w.buf[:0], kind), uint32(len(payload)))
 	b = append(b, payload...)
-	w.crc = crc32.Update(w.crc, castagnoli, b)
+	w.crc = checksum.Update(w.crc, b)
 	w.buf = binary.BigEndian.AppendUint32(b, w.crc)
 	_, err := w.w.Write(w.buf)
 	return err
@@ -215,7 +213,7 @@ func (r *reader) next() error {
 		r.offset += int64(recordHead + n)
 		return r.readError(err)
 	}
-	r.crc = crc32.Update(crc32.Update(r.crc, castagnoli, head[:]), castagnoli, body[:size])
+	r.crc = checksum.Update(checksum.Update(r.crc, head[:]), body[:size])
 	if r.crc != binary.BigEndian.Uint32(body[size:]) {
 		return r.damaged("checksum mismatch in the record")
 	}

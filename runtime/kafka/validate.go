@@ -3,13 +3,13 @@ package kafka
 import (
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"net"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/producer"
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -68,7 +68,7 @@ const crcFrom = 21
 // arrived as it was sent is INVALID_RECORD: sending it again would not help.
 func headerFault(b record.Batch, err error) error {
 	if len(b) >= record.HeaderSize && b.Size() == len(b) && b.Magic() == 2 &&
-		crc32.Checksum(b[crcFrom:], crc32.MakeTable(crc32.Castagnoli)) == b.CRC() {
+		checksum.Of(b[crcFrom:]) == b.CRC() {
 		return &refusedBatch{kerr.InvalidRecord, err.Error()}
 	}
 	return err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/consumer"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
@@ -125,7 +126,7 @@ func (k *chunk) digestOf(batches []byte) (digest uint32) {
 	}
 	for len(batches) > 0 {
 		size := record.Batch(batches).Size()
-		digest, batches = addChecksum(digest, crc32.Checksum(batches[:size], segment.Table)), batches[size:]
+		digest, batches = addChecksum(digest, checksum.Of(batches[:size])), batches[size:]
 	}
 	return digest
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -14,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/sluicehq/sluice/internal/durable"
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 	"github.com/sluicehq/sluice/persistence"
-	"github.com/sluicehq/sluice/persistence/segment"
 )
 
 // ownerFile names the owner of a data directory; see persistence/FORMAT.md.
@@ -25,7 +24,7 @@ const ownerPrefix = "sluice node "
 
 func ownerLine(body []byte) []byte {
 	line := append([]byte(ownerPrefix), body...)
-	return fmt.Appendf(line, " %08x\n", crc32.Checksum(line, segment.Table))
+	return fmt.Appendf(line, " %08x\n", checksum.Of(line))
 }
 
 // readOwner returns the zero owner if dir has no owner file.

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/internal/client/stall"
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 	"github.com/sluicehq/sluice/internal/encoding/pb"
 )
 
@@ -71,10 +72,10 @@ type packetDecoder struct {
 	buf    []byte
 }
 
-func newPacketDecoder(checksum, chunk uint64, offset int64) (packetDecoder, error) {
-	table, known := map[uint64]*crc32.Table{checksumNone: nil, checksumCRC32: crc32.IEEETable, checksumCRC32C: castagnoli}[checksum]
+func newPacketDecoder(checksumType, chunk uint64, offset int64) (packetDecoder, error) {
+	table, known := map[uint64]*crc32.Table{checksumNone: nil, checksumCRC32: crc32.IEEETable, checksumCRC32C: checksum.Table}[checksumType]
 	if !known || chunk == 0 || chunk > maxPacket {
-		return packetDecoder{}, fmt.Errorf("unknown checksum type %d over %d bytes", checksum, chunk)
+		return packetDecoder{}, fmt.Errorf("unknown checksum type %d over %d bytes", checksumType, chunk)
 	}
 	return packetDecoder{table: table, chunk: int(chunk), offset: offset}, nil
 }

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 )
 
 func encodePacket(offset int64, data []byte) []byte {
@@ -11,7 +13,7 @@ func encodePacket(offset int64, data []byte) []byte {
 }
 
 func decodePacket(wire []byte, offset int64) ([]byte, error) {
-	d := packetDecoder{table: castagnoli, chunk: chunkSize, offset: offset}
+	d := packetDecoder{table: checksum.Table, chunk: chunkSize, offset: offset}
 	return d.next(bytes.NewReader(wire))
 }
 

@@ -6,10 +6,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"net"
 
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 	"github.com/sluicehq/sluice/internal/encoding/pb"
 	"github.com/sluicehq/sluice/internal/text/servertext"
 )
@@ -30,8 +30,6 @@ const (
 
 	maxTransferMessage = 1 << 20
 )
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func statusError(status uint64, message string) error {
 	name, ok := map[uint64]string{1: "failed", 2: "found a checksum error", 5: "refused the block access token", 8: "is restarting"}[status]
@@ -116,7 +114,7 @@ func (p packet) appendHead(dst []byte) []byte {
 	binary.BigEndian.PutUint16(dst[lengthAt:], uint16(len(dst)-lengthAt-2))
 	for len(data) > 0 {
 		n := min(len(data), chunkSize)
-		dst = binary.BigEndian.AppendUint32(dst, crc32.Checksum(data[:n], castagnoli))
+		dst = binary.BigEndian.AppendUint32(dst, checksum.Of(data[:n]))
 		data = data[n:]
 	}
 	return dst

@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/internal/durable"
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -20,8 +21,6 @@ import (
 const Name = "metadata"
 
 const epochBytes = 8
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Cipher is the store's. It is nil for a store that is not encrypted.
 type Cipher interface {
@@ -43,7 +42,7 @@ func Write(dir string, cipher Cipher, c Copy) error {
 		content = cipher.Seal(nil, content, []byte(Name))
 	}
 	path := filepath.Join(dir, Name)
-	err := durable.File{Path: path, Temp: path + ".tmp"}.Replace(binary.BigEndian.AppendUint32(content, crc32.Checksum(content, castagnoli)))
+	err := durable.File{Path: path, Temp: path + ".tmp"}.Replace(checksum.Append(content, 0))
 	if err != nil {
 		_ = os.Remove(path) // there may be none
 	}
@@ -69,7 +68,7 @@ func Read(dir string, cipher Cipher) (Copy, error) {
 
 func decode(file []byte, cipher Cipher) (c Copy, err error) {
 	content := file[:max(len(file)-crc32.Size, 0)]
-	if len(content) < epochBytes || crc32.Checksum(content, castagnoli) != binary.BigEndian.Uint32(file[len(content):]) {
+	if len(content) < epochBytes || checksum.Of(content) != binary.BigEndian.Uint32(file[len(content):]) {
 		return c, errors.New("checksum mismatch")
 	}
 	if cipher != nil {

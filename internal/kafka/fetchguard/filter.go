@@ -3,11 +3,11 @@ package fetchguard
 import (
 	"encoding/binary"
 	"errors"
-	"hash/crc32"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -28,10 +28,7 @@ const (
 	crcFrom  = 21
 )
 
-var (
-	castagnoli = crc32.MakeTable(crc32.Castagnoli)
-	errCRC     = errors.New("CRC mismatch")
-)
+var errCRC = errors.New("CRC mismatch")
 
 // response is the state of the check of one fetch response.
 type response struct {
@@ -112,7 +109,7 @@ func (r *response) check(p partition, batch, rest []byte) (replacement []byte, s
 	}
 	first, last := int64(b.BaseOffset()), int64(max(b.LastOffset(), b.BaseOffset()))
 	var err error
-	if crc32.Checksum(b[crcFrom:], castagnoli) != b.CRC() {
+	if checksum.Of(b[crcFrom:]) != b.CRC() {
 		if !r.persists(p, first) {
 			return nil, true
 		}

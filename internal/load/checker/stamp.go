@@ -3,7 +3,8 @@ package checker
 import (
 	"encoding/binary"
 	"errors"
-	"hash/crc32"
+
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 )
 
 // Stamp says of a record who wrote it, in which transaction, and as which of
@@ -23,8 +24,6 @@ const (
 	paddingMax  = 200
 )
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 var errStamp = errors.New("not a stamped record")
 
 // Append appends the value of s to dst. The same stamp gives the same bytes.
@@ -41,7 +40,7 @@ func (s Stamp) Append(dst []byte) []byte {
 		x ^= x << 17
 		dst = append(dst, byte(x))
 	}
-	return binary.BigEndian.AppendUint32(dst, crc32.Checksum(dst[from:], castagnoli))
+	return checksum.Append(dst, from)
 }
 
 // ParseStamp reads what Append wrote.
@@ -49,7 +48,7 @@ func ParseStamp(b []byte) (Stamp, error) {
 	if len(b) < stampMin || binary.BigEndian.Uint32(b) != stampMark {
 		return Stamp{}, errStamp
 	}
-	if end := len(b) - 4; crc32.Checksum(b[:end], castagnoli) != binary.BigEndian.Uint32(b[end:]) {
+	if !checksum.Valid(b) {
 		return Stamp{}, errStamp
 	}
 	return Stamp{

@@ -1,8 +1,7 @@
 package checker
 
 import (
-	"hash/crc32"
-
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -49,7 +48,7 @@ func (s *Stream) Report() *Report { return s.judge.r }
 
 // EntryOf is what Judge needs of a record.
 func EntryOf(r *kgo.Record) Entry {
-	e := Entry{Offset: r.Offset, Control: r.Attrs.IsControl(), Sum: crc32.Checksum(r.Value, castagnoli)}
+	e := Entry{Offset: r.Offset, Control: r.Attrs.IsControl(), Sum: checksum.Of(r.Value)}
 	if !e.Control {
 		var err error
 		e.Stamp, err = ParseStamp(r.Value)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
@@ -59,7 +60,7 @@ func (m Manifest) Follow(dir string) (Manifest, error) {
 	if err := segment.Fdatasync(f); err != nil {
 		return m, err
 	}
-	m.CRC = crc32.Update(m.CRC, segment.Table, added)
+	m.CRC = checksum.Update(m.CRC, added)
 	m.Size += uint32(len(added))
 	return m, nil
 }
@@ -77,7 +78,7 @@ func (m Manifest) Check(dir string) error {
 		return err
 	}
 	if st.Size() >= int64(m.Size) {
-		sum := crc32.New(segment.Table)
+		sum := crc32.New(checksum.Table)
 		if _, err := io.CopyN(sum, f, int64(m.Size)); err != nil {
 			return err
 		}

@@ -5,8 +5,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 	"github.com/sluicehq/sluice/persistence/encryption"
-	"github.com/sluicehq/sluice/persistence/internal/checksum"
 )
 
 // Format is the version in the file "format". A release refuses versions that it does not know.

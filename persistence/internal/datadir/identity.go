@@ -6,13 +6,11 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
-	"hash/crc32"
 	"os"
 	"path/filepath"
 	"strings"
 
-	"github.com/sluicehq/sluice/persistence/internal/checksum"
-	"github.com/sluicehq/sluice/persistence/segment"
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 )
 
 // A store tells others who it is: a name given by chance to its directory, and
@@ -79,7 +77,7 @@ func bootID(given string) (id [16]byte) {
 		}
 		given = strings.ReplaceAll(strings.TrimSpace(string(b)), "-", "")
 	}
-	crc := crc32.Checksum([]byte(given), segment.Table)
+	crc := checksum.Of([]byte(given))
 	copy(id[:], given)
 	binary.BigEndian.PutUint32(id[12:], crc)
 	return id

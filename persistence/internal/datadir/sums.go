@@ -13,9 +13,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/record"
-	"github.com/sluicehq/sluice/persistence/segment"
 )
 
 // The sums are the checksums of Badger's files at a clean stop. Badger itself
@@ -37,7 +37,7 @@ func (dd *Dir) WriteSums(logs []Ended) error {
 	for _, name := range slices.Sorted(maps.Keys(sums)) {
 		fmt.Fprintf(&b, "%08x %s\n", sums[name], name)
 	}
-	fmt.Fprintf(&b, "%08x .\n", crc32.Checksum(b.Bytes(), segment.Table))
+	fmt.Fprintf(&b, "%08x .\n", checksum.Of(b.Bytes()))
 	return dd.writeFile("sums", b.Bytes())
 }
 
@@ -82,7 +82,7 @@ func (dd *Dir) LastEnds() (all []Ended, err error) {
 // sumFiles skips a missing folder if it is checking, and follows one that is a link.
 func (dd *Dir) sumFiles(checking bool) (map[string]uint32, error) {
 	sums := map[string]uint32{}
-	sum := crc32.New(segment.Table)
+	sum := crc32.New(checksum.Table)
 	for _, folder := range []string{"badger", "segments"} {
 		if _, err := os.Lstat(filepath.Join(dd.Path, folder)); checking && os.IsNotExist(err) {
 			continue
@@ -167,7 +167,7 @@ func parseSums(b []byte) (map[string]uint32, bool) {
 			return nil, false
 		}
 		if name == "." {
-			return sums, sum == crc32.Checksum(b[:size], segment.Table) && size+len(lines.Text())+1 == len(b)
+			return sums, sum == checksum.Of(b[:size]) && size+len(lines.Text())+1 == len(b)
 		}
 		sums[name] = sum
 		size += len(lines.Text()) + 1

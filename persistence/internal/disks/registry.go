@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/internal/durable"
-	"github.com/sluicehq/sluice/persistence/internal/checksum"
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 )
 
 // registry is the main directory's list of its data disks.

@@ -7,8 +7,8 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 	"github.com/sluicehq/sluice/internal/testing/fuzztest"
-	"github.com/sluicehq/sluice/persistence/internal/checksum"
 )
 
 func FuzzDiskList(f *testing.F) {

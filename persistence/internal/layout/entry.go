@@ -5,9 +5,8 @@ package layout
 import (
 	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 
-	"github.com/sluicehq/sluice/persistence/internal/checksum"
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
 	"github.com/sluicehq/sluice/persistence/internal/sharedlog"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -89,7 +88,7 @@ func AppendEntry(e Entry, b, inline []byte) []byte {
 		b = append(b, e.Type)
 	}
 	if inline != nil {
-		crc := crc32.Update(crc32.Checksum(b[from:], segment.Table), segment.Table, inline)
+		crc := checksum.Update(checksum.Of(b[from:]), inline)
 		return append(binary.BigEndian.AppendUint32(b, crc), inline...)
 	}
 	b = binary.BigEndian.AppendUint32(b, e.At.CRC)
@@ -102,7 +101,7 @@ func AppendEntry(e Entry, b, inline []byte) []byte {
 // right.
 func Intact(v []byte) bool {
 	head := headOf(v[0])
-	crc := crc32.Update(crc32.Checksum(v[:head-4], segment.Table), segment.Table, v[head:])
+	crc := checksum.Update(checksum.Of(v[:head-4]), v[head:])
 	return crc == binary.BigEndian.Uint32(v[head-4:])
 }
 

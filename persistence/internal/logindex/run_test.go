@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -59,7 +60,7 @@ func FuzzDecode(f *testing.F) {
 	value := unpacked.Encode()
 	f.Add(value[:len(value)-crc32.Size])
 	f.Fuzz(func(t *testing.T, body []byte) {
-		value := binary.BigEndian.AppendUint32(slices.Clone(body), crc32.Checksum(body, segment.Table))
+		value := binary.BigEndian.AppendUint32(slices.Clone(body), checksum.Of(body))
 		if r, rows, err := rowsOf(value, 1<<40, math.MinInt64); err == nil && len(rows) != r.Batches {
 			t.Errorf("%d rows in a run of %d", len(rows), r.Batches)
 		}

@@ -5,7 +5,7 @@ import (
 	"hash/crc32"
 
 	"github.com/sluicehq/sluice/internal/encoding/binread"
-	"github.com/sluicehq/sluice/persistence/internal/checksum"
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
 	"github.com/sluicehq/sluice/persistence/record"

@@ -3,7 +3,6 @@ package txnmarker
 
 import (
 	"encoding/binary"
-	"hash/crc32"
 
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -51,6 +50,6 @@ func Append(dst []byte, producer int64, epoch int16, commit bool, coordinatorEpo
 	}
 	r[9] = ValueBytes << 1
 	be.PutUint32(r[12:], uint32(coordinatorEpoch))
-	be.PutUint32(b[17:], crc32.Checksum(b[21:], crc32.MakeTable(crc32.Castagnoli)))
+	record.SetCRC(b[:])
 	return append(dst, b[:]...)
 }

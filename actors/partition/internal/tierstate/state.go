@@ -8,7 +8,6 @@
 package tierstate
 
 import (
-	"encoding/binary"
 	"fmt"
 	"hash/crc32"
 	"slices"
@@ -17,11 +16,11 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
-	"github.com/sluicehq/sluice/persistence/segment"
 )
 
 // State outlives a restart of the actor. Any goroutine may read it.
@@ -129,7 +128,7 @@ func HeadPrefix(h *tierstore.Head) []byte {
 		return nil
 	}
 	b := h.Append(nil)
-	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, segment.Table))
+	return checksum.Append(b, 0)
 }
 
 // Prefix is the HeadPrefix of the current Head.

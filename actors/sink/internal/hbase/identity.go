@@ -6,11 +6,11 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"strconv"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/internal/client/hbase"
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -57,8 +57,6 @@ func (id *identity) nonce() hbase.Nonce {
 // writerKey is the writerID of a durable channel's events in the sink's state.
 const writerKey = "hbase.writer"
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 // identifier gives events their identities.
 type identifier struct {
 	env    api.Env
@@ -81,7 +79,7 @@ func (f *identifier) identify(ctx context.Context, batch *api.Batch) ([]event, e
 		first := int64(batch.Place(v))
 		for n := range view.Count {
 			e := event{slab: view.Slab, index: view.First + n}
-			e.identity = identity{f.writer, first + int64(n), f.timeOf(&e), crc32.Checksum(e.body(), castagnoli)}
+			e.identity = identity{f.writer, first + int64(n), f.timeOf(&e), checksum.Of(e.body())}
 			if first < 0 {
 				f.number(len(f.events), &e.identity)
 			}

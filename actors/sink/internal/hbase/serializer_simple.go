@@ -3,9 +3,9 @@ package hbase
 import (
 	"encoding/binary"
 	"encoding/hex"
-	"hash/crc32"
 	"strconv"
 
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -82,7 +82,7 @@ func appendRandom(key []byte, id *identity) []byte {
 // positions, from a different start for each writer.
 func appendNano(key []byte, id *identity) []byte {
 	const perMs = 1_000_000
-	start := int64(crc32.Checksum(id.writer[:], castagnoli))
+	start := int64(checksum.Of(id.writer[:]))
 	return strconv.AppendInt(key, id.readMs*perMs+(start+id.position)%perMs, 10)
 }
 

@@ -2,9 +2,9 @@ package fileio
 
 import (
 	"errors"
-	"hash/crc32"
 	"io"
 
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -12,8 +12,6 @@ import (
 // at a position. The fingerprint of the first bytes is not enough: every generation
 // of a log may begin with the same long header.
 const WindowBytes = 8 << 10
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Checksum is the CRC-32C of Len bytes of a file at offset From. The zero checksum
 // matches every file.
@@ -50,7 +48,7 @@ func ChecksumBefore(r io.ReaderAt, pos int64) (Checksum, error) {
 func (c Checksum) end() int64 { return c.From + c.Len }
 
 func (c *Checksum) add(b []byte) {
-	c.CRC = crc32.Update(c.CRC, castagnoli, b)
+	c.CRC = checksum.Update(c.CRC, b)
 	c.Len += int64(len(b))
 }
 

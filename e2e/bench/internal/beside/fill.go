@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"net"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/internal/load/loadgen"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 const (
@@ -31,7 +31,7 @@ func tinyBatch(value []byte, now int64) []byte {
 		ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, NumRecords: 1, Records: r.AppendTo(nil),
 	}
 	b := batch.AppendTo(make([]byte, 0, tinyBatchBytes))
-	binary.BigEndian.PutUint32(b[17:], crc32.Checksum(b[21:], crc32.MakeTable(crc32.Castagnoli)))
+	record.SetCRC(b)
 	return b
 }
 

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"math"
 	"slices"
 
@@ -22,10 +21,7 @@ const (
 	legacyBytesMin = 26
 )
 
-var (
-	decompressor = kgo.DefaultDecompressor()
-	Castagnoli   = crc32.MakeTable(crc32.Castagnoli)
-)
+var decompressor = kgo.DefaultDecompressor()
 
 // Split returns the whole batches of data, which may end in a part of one. Messages of formats 0
 // and 1 are converted.

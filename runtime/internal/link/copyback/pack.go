@@ -2,12 +2,10 @@ package copyback
 
 import (
 	"encoding/binary"
-	"hash/crc32"
 	"math"
 	"slices"
 
 	"github.com/sluicehq/sluice/persistence/record"
-	"github.com/sluicehq/sluice/runtime/internal/link/cluster"
 )
 
 const (
@@ -123,12 +121,12 @@ func (p *packer) flush() {
 
 // stamp makes b the batch of an idempotent producer.
 func stamp(b record.Batch, producer int64, epoch int16, sequence int32) {
-	const atLeaderEpoch, atCRC, atAttributes, atProducer, atEpoch, atSequence = 12, 17, 21, 43, 51, 53
+	const atLeaderEpoch, atAttributes, atProducer, atEpoch, atSequence = 12, 21, 43, 51, 53
 	record.SetBaseOffset(b, 0)
 	binary.BigEndian.PutUint32(b[atLeaderEpoch:], math.MaxUint32)
 	binary.BigEndian.PutUint16(b[atAttributes:], uint16(b.Codec()))
 	binary.BigEndian.PutUint64(b[atProducer:], uint64(producer))
 	binary.BigEndian.PutUint16(b[atEpoch:], uint16(epoch))
 	binary.BigEndian.PutUint32(b[atSequence:], uint32(sequence))
-	binary.BigEndian.PutUint32(b[atCRC:], crc32.Checksum(b[atAttributes:], cluster.Castagnoli))
+	record.SetCRC(b)
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"slices"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/runtime/internal/consistent"
 	"github.com/sluicehq/sluice/runtime/internal/link/cluster"
@@ -279,7 +279,7 @@ func (c *comparison) merge(ctx context.Context, from, end int64, isolation int8)
 		}
 		for i, head := range heads {
 			scratch = cluster.Canonical(scratch[:0], head)
-			sums[i], heads[i] = crc32.Update(sums[i], cluster.Castagnoli, scratch), readers[i].Next(ctx)
+			sums[i], heads[i] = checksum.Update(sums[i], scratch), readers[i].Next(ctx)
 		}
 		if sums[there] != sums[here] {
 			return fmt.Errorf("the records at offset %d differ", r.Offset)
