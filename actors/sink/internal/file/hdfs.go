@@ -133,10 +133,7 @@ func (h *hdfs) announce(s topologies.Settings) {
 	} else {
 		h.env.Log.Info("hdfs sink writes to a remote file system", "path", h.at.Store()+pattern)
 	}
-	if h.env.Internal.FlatPaths && h.namesHaveHeaders() && !s.Has(allowSlashProperty) {
-		h.env.Log.Warn("keeping the folder layout of an earlier release, where a slash in a header becomes _; " +
-			"set pathHeaderAllowSlash = true to make folders as Flume does, or false to keep this layout without the warning")
-	}
+	h.warnOfFlatPaths(s)
 	if !s.Has("hdfs.rollInterval") && !s.Has("hdfs.rollSize") && !s.Has("hdfs.rollCount") || h.parquet != nil && (!s.Has("hdfs.rollSize") || !s.Has("hdfs.rollCount")) {
 		h.env.Log.Warn("Flume's defaults make very small files: set hdfs.rollCount, hdfs.rollSize and hdfs.rollInterval", "rollCount", h.rollCount, "rollSize", h.rollSize, "rollInterval", h.rollInterval)
 	}

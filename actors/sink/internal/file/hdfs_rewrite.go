@@ -41,10 +41,11 @@ func newRewriter(h *hdfsSettings, env api.Env) (r rewriter, err error) {
 	e, zone := h.escapes, cmp.Or(h.escapes.Location, time.Local)
 	r.rule = crc32.ChecksumIEEE(fmt.Appendln(nil, h.below, h.filePrefix+h.parquet.TableRule()+h.timeField, h.prefixMax, host, e.Round, e.Unit, e.Value, e.UseLocalTime, e.Compat, e.AllowSlash,
 		time.Date(2026, 1, 1, 0, 0, 0, 0, zone), time.Date(2026, 7, 1, 0, 0, 0, 0, zone)))
-	if e.Nested { // the rules that earlier releases have stored stay valid
+	// Rules are stored. These two count only where they apply, so that the rule of other sinks stays the same.
+	if e.Nested {
 		r.rule = crc32.Update(r.rule, crc32.IEEETable, []byte("nested"))
 	}
-	if h.fields != nil { // earlier releases found fewer fields, and put deletions elsewhere
+	if h.fields != nil {
 		r.rule = crc32.Update(r.rule, crc32.IEEETable, []byte("fields"))
 	}
 	r.plan, err = rewrite.Load(env.State)
@@ -146,8 +147,7 @@ func (s *files) settleUpload(f *file, err error) bool {
 		s.lost = append(s.lost, f)
 		return true
 	case lost:
-		s.env.Counters.Lost.Note(f.rec.ID, f.rec.Events)
-		s.env.Log.Error("an older version's upload is gone, and so is its object; unless that was moved after it was published, its records are lost", "file", f.rec.location())
+		s.noteLostWithoutSpan(f)
 	}
 	// At once: if the object is moved while its record remains, a crash would repeat it.
 	s.gone = append(s.gone, f.key)

@@ -37,8 +37,8 @@ type hdfsSettings struct {
 	latePath, latePrefix *escape.Escaper
 
 	bodyTime
-	// flumeTimes reads time zones and SequenceFile keys as Flume does. Earlier releases never
-	// did, and their sinks keep what they write.
+	// flumeTimes reads time zones and SequenceFile keys as Flume does. A sink with flat paths
+	// does not: see upgrade.go.
 	flumeTimes bool
 
 	codec   *format.HadoopCodec
@@ -124,8 +124,8 @@ func readHDFSSettings(s topologies.Settings, env api.Env) (hdfsSettings, error) 
 
 const allowSlashProperty = "pathHeaderAllowSlash"
 
-// readLayout decides what becomes of headers in names. A sink from an earlier release
-// keeps that release's rules, with either value of the property.
+// readLayout decides what becomes of headers in names. A sink whose identity has flat paths
+// keeps their rules, with either value of the property.
 func (h *hdfsSettings) readLayout(s topologies.Settings, env api.Env) {
 	chosen := s.Has(allowSlashProperty)
 	h.escapes.AllowSlash = chosen && s.Bool(allowSlashProperty)

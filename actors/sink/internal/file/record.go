@@ -29,7 +29,7 @@ type Record struct {
 	// Process is the ProcessID of the writer of a file in HDFS.
 	Process string `json:"process,omitempty"`
 
-	// Events is how many events the Length bytes hold; 0 in records of older versions.
+	// Events is how many events the Length bytes hold; 0 if that is unknown.
 	Events int64 `json:"events,omitempty"`
 
 	Upload *Upload `json:"upload,omitempty"` // of a sealed file: see Sealer
@@ -64,8 +64,8 @@ func (r *Record) addToSum(p []byte) {
 // location names the file for a log or an error.
 func (r Record) location() string { return r.Store + strings.TrimSuffix(r.Dir, "/") + "/" + r.Path }
 
-// storedRecord has a repack's Output under a key of its own. Earlier releases take any file with
-// an output for a row file, and remove it.
+// storedRecord is the encoding of a Record. The key "output" is only for that of a row file, and a
+// repack's Output is under "repacked".
 type storedRecord struct {
 	Record
 	Repacked *Record `json:"repacked,omitempty"`
@@ -94,7 +94,7 @@ func decodeFileRecord(b []byte) (Record, error) {
 const HeadMax = 4 << 10
 
 // Head is the CRC-32 of the first Len bytes of a file. Len is 0 before the first
-// write, and in records of older versions.
+// write, and if it is unknown.
 type Head struct {
 	Len int    `json:"len"`
 	CRC uint32 `json:"crc"`

@@ -5,7 +5,7 @@ import "strings"
 func (r Record) inS3() bool { return strings.HasPrefix(r.Store, "s3") }
 
 // StagedEvents counts the committed events that wait in staging files, from a sink's state
-// and the names in its staging directory. A file of an older version counts as one event.
+// and the names in its staging directory. A file whose events are unknown counts as one.
 func StagedEvents(state map[string][]byte, names map[string]bool) (events int64) {
 	for key, value := range state {
 		if _, ok := keyNumber(key); !ok {

@@ -90,7 +90,7 @@ func NewParquet(settings topologies.Settings) (*Parquet, error) {
 		if p.unknown == "ignore" || p.unknown == "reject" {
 			settings.Fail("unknownFields", "without a schema every member is kept: remove this, or set schemaFile")
 		}
-		p.lake = "strict" // no earlier release has such tables
+		p.lake = "strict" // plain JSON has only this layout
 	case p.Evolves():
 		if hasSchema {
 			settings.Fail("input", "with "+p.input+" the records name their schemas: remove schema and schemaFile")

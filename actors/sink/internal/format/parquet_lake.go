@@ -55,7 +55,7 @@ func (p *Parquet) OpenLake(env api.Env, pattern string) (err error) {
 		}
 	}
 	if p.fixed != nil && !p.fixed.has(p.folders...) && (p.lake != "auto" || env.Internal.Checkpoints == nil) { // it needs no state
-		if p.lake == "auto" && !isFromEarlierRelease(env) {
+		if p.lake == "auto" && !env.Internal.FlatPaths { // one stored decision covers both paths and files
 			p.lake = "strict"
 			clear(p.layouts)
 		}
@@ -85,10 +85,6 @@ func (p *Parquet) OpenLake(env api.Env, pattern string) (err error) {
 	t.Set, err = table.NewSet(o, env.State)
 	return err
 }
-
-// isFromEarlierRelease reports whether the store knows the sink, or one whose work it may continue,
-// from a release up to da169a4f. Those had neither nested paths nor strict files.
-func isFromEarlierRelease(env api.Env) bool { return env.Internal.FlatPaths }
 
 // CloseLake follows an OpenLake that has succeeded. It works on nil.
 func (p *Parquet) CloseLake() {
@@ -120,14 +116,6 @@ func (p *Parquet) BeginBatch(ctx context.Context, batch []record.View) error {
 
 // isStrict reports whether the files suit Spark and Iceberg.
 func (p *Parquet) isStrict() bool { return p.lake == "strict" || p.tables != nil && p.tables.Strict() }
-
-// tellOfLayout says once that the sink has decided against strict files.
-func (p *Parquet) tellOfLayout() {
-	if !p.toldOfLayout && p.lake == "auto" && !p.isStrict() {
-		p.log.Info("keeping the Parquet layout of an earlier release, which Iceberg's add_files reads as nulls; for a new lake, set serializer.lake = strict")
-	}
-	p.toldOfLayout = true
-}
 
 // warnOfFolders says once that a file has a column which readers also make of a folder.
 func (p *Parquet) warnOfFolders(l *layout) {

@@ -108,35 +108,3 @@ func (t *tables) load(r *parquetRow, dst []byte, s *record.Slab, i int) error {
 func (t *tables) getVersions() ([]*datum.Type, error) {
 	return typed.Versions(context.Background(), t.env.Internal.Schemas, t.slab, t.index)
 }
-
-// begin finds out whether an earlier release has written to the lake and, if a topic channel
-// can tell, with which schemas.
-func (t *tables) begin(ctx context.Context, withSchemas bool) error {
-	if t.plain != nil { // no earlier release has such tables
-		t.Begin(false, table.Recent{})
-		return nil
-	}
-	if t.env.Internal.Checkpoints == nil {
-		t.Begin(isFromEarlierRelease(t.env), table.Recent{})
-		return nil
-	}
-	var recent table.Recent
-	var outage error
-	inherited, err := t.env.Internal.Checkpoints.Recent(ctx, func(s *record.Slab, i int) {
-		if !withSchemas || outage != nil {
-			return
-		}
-		if b, err := t.read(s, i); err == nil {
-			header, _ := s.Header(i, schema.ValueHeader)
-			id, _, _ := schema.Split(s.Body(i), header)
-			recent.Add(b.Record, id.Number)
-		} else if schema.Retryable(err) {
-			outage = err
-		}
-	})
-	if err = cmp.Or(err, outage); err != nil {
-		return fmt.Errorf("find the columns of the lake's last files: %w", err)
-	}
-	t.Begin(inherited, recent)
-	return nil
-}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/sluicehq/sluice/actors/internal/recordfield"
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -62,35 +61,10 @@ func (p *primaryKeys) load(ctx context.Context, state api.State, in *intake, top
 		}
 		return k, nil
 	}
-	if in.table.Head() == nil || p.recent == nil {
-		return k, nil
-	}
-	// An earlier release has written the table, and a key may have changed since.
-	if err := p.readEarlier(ctx); err != nil {
-		return nil, fmt.Errorf("find the primary key of its rows: %w", err)
-	}
-	if earlier := p.earlier[topic]; earlier != nil {
-		k.Keys = *earlier
+	if err := p.inherit(ctx, in, topic, k); err != nil {
+		return nil, err
 	}
 	return k, nil
-}
-
-func (p *primaryKeys) readEarlier(ctx context.Context) error {
-	if p.earlier != nil {
-		return nil
-	}
-	earlier, probe := map[string]*rows.Keys{}, rows.NewProbe(p.options)
-	_, err := p.recent(ctx, func(s *record.Slab, i int) {
-		topic := string(recordfield.Topic(s, i))
-		if earlier[topic] == nil {
-			earlier[topic] = new(rows.Keys)
-		}
-		probe.Learn(earlier[topic], s, i)
-	})
-	if err == nil {
-		p.earlier = earlier
-	}
-	return err
 }
 
 // store keeps what was learned. That must precede the commit of any row with such a key.

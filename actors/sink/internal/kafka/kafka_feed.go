@@ -121,11 +121,7 @@ func (k *kafkaHere) follow(ctx context.Context, t *fedTopic) error {
 			return fmt.Errorf("decode the stored state of sink %s: %w", k.env.Name, err)
 		}
 	}
-	if t.plan.ShiftedBy != k.feeder { // an earlier release may have used this id, and ignored them
-		for i := range t.plan.Runs {
-			t.plan.Runs[i].Shift = 0
-		}
-	}
+	t.plan.upgrade(k.feeder)
 	if err := k.prefetch(ctx, t); err != nil {
 		return err
 	}
@@ -146,8 +142,8 @@ func (k *kafkaHere) follow(ctx context.Context, t *fedTopic) error {
 		if run.Count == last.Count && run.Shift == last.Shift {
 			return nil
 		}
-		if run.Shift != last.Shift { // after an upgrade, when a node may still hold a batch of the earlier release
-			run.From = max(run.From, k.guard.reachAtStart(k, t.name))
+		if run.Shift != last.Shift {
+			run.From = k.firstShifted(t.name, run.From)
 		}
 		next.Runs = append(slices.Clone(t.plan.Runs), run)
 		next.Runs = next.Runs[max(0, len(next.Runs)-planRunsMax):]

@@ -154,10 +154,6 @@ type fedAs struct {
 
 const fedAsName = "feeder" // in the sink's state
 
-// shiftedRoute ends the stored Route of an edge host. A release that knows no shift then takes
-// a new producer id. With this one it would look for events in the wrong partitions, and skip some.
-const shiftedRoute = " shifted"
-
 // begin makes the sink a feeder, where it may be one.
 func (k *kafkaHere) begin(ctx context.Context, batch *api.Batch) error {
 	if k.begun {
@@ -180,8 +176,7 @@ func (k *kafkaHere) begin(ctx context.Context, batch *api.Batch) error {
 	if k.shift != 0 {
 		now.Route += shiftedRoute
 	}
-	upgraded := was.Route+shiftedRoute == now.Route
-	if was.Channel != now.Channel || was.Route != now.Route && !upgraded {
+	if was.Channel != now.Channel || !continuesRoute(was.Route, now.Route) {
 		number, err := k.cluster.Feeder(ctx)
 		if err != nil {
 			return fmt.Errorf("allocate a producer id for sink %s: %w", k.env.Name, err)

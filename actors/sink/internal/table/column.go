@@ -15,8 +15,8 @@ import (
 // name, its place and its shape: scalar, object or list. It may only become nullable, gain fields, or widen.
 type column struct {
 	Name string `json:"name,omitempty"`
-	// Field is the stable name of the field that fills it. Only releases up to 65756b96 gave a field
-	// further columns: see seconds.go.
+	// Field is the stable name of the field that fills it. A field gets one column, but a stored table
+	// may have more for it: see upgrade.go.
 	Field string `json:"field,omitempty"`
 	// Aliases are other spellings of Field in plain JSON: see respell.go.
 	Aliases  []string `json:"aliases,omitempty"`

@@ -92,7 +92,7 @@ type Comparison struct {
 
 // Compare takes a table that has given a row.
 //
-// It leaves alone the narrower files that earlier releases, or a Promotion without a rewrite, have left
+// It leaves alone the narrower files that a widening without a rewrite, such as a Promotion, has left
 // on purpose, since others may have imported them. continued says that the table was in the sink's
 // state at its start, and so can have such.
 func (s *Set) Compare(name string, files []*datum.Type, continued bool) Comparison {

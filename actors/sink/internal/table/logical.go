@@ -52,7 +52,7 @@ func (o *Options) interpret(t *datum.Type, allTypes bool) {
 	}
 }
 
-// interpretMore is for the types that releases up to 65756b96 have read otherwise.
+// interpretMore is for the types that only a table with AllTypes knows.
 func interpretMore(t *datum.Type) {
 	switch {
 	case t.Annotation == "io.debezium.time.NanoTime" && t.Kind == datum.Long && t.Clock == nil:

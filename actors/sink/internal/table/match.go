@@ -21,12 +21,9 @@ func (m matcher) columnsOf(c *column, t *datum.Type) []*column {
 	for _, f := range c.Fields {
 		byField[f.Field] = append(byField[f.Field], f)
 	}
-	// An earlier release may have given a field a second column for another shape.
 	take := func(i int, name string) {
-		if at := slices.IndexFunc(byField[name], func(c *column) bool { return m.takesAny(c, t.Fields[i].Type) }); at >= 0 {
-			found[i] = byField[name][at]
-		} else if len(byField[name]) > 0 {
-			found[i] = byField[name][0]
+		if len(byField[name]) > 0 {
+			found[i] = m.amongSeconds(byField[name], t.Fields[i].Type)
 		}
 		delete(byField, name)
 	}

@@ -281,7 +281,7 @@ func (s *Set) newPlan(r Record) (_ *plan, outage error) {
 	})
 	name := s.tableName(r, history)
 	t := s.table(name)
-	known, names := slices.Clip(t.Types), renamer{options: &s.options, known: &t.Types, history: history, allTypes: t.AllTypes && !s.Inherited()}
+	known, names := slices.Clip(t.Types), renamer{options: &s.options, known: &t.Types, history: history, allTypes: s.readsAllTypes(t)}
 	if r.Value.Type = names.rename(r.Value.Type); outage != nil {
 		s.discard(name)
 		return nil, outage

@@ -36,8 +36,8 @@ type table struct {
 	Sorted bool `json:"sorted,omitempty"`
 	// Numbered says that a schema has chosen field ids, which files then have in a strict lake too.
 	Numbered bool `json:"numbered,omitempty"`
-	// AllTypes is false in a table that a release up to 65756b96 has begun. Some of Connect's types
-	// have other columns there, which must keep their meaning: see interpretMore.
+	// AllTypes says that Connect's types of interpretMore have columns of their own meaning. It is set
+	// when the table begins, and never later: see Set.readsAllTypes.
 	AllTypes bool `json:"allTypes,omitempty"`
 	// Unmapped says that a row has had values without a column.
 	Unmapped  bool                  `json:"unmapped,omitempty"`

@@ -23,8 +23,8 @@ type Change struct {
 	// Lists counts, for each step of Field, the lists that its column nests. It is nil unless an
 	// object or a list on that path may be in _unknown as a whole: see unfold.go.
 	Lists []int `json:"lists,omitempty"`
-	// Seconds are the columns beside it, such as NAME_2, in which releases up to 65756b96 have put
-	// values of the field. They fill the column where it is null.
+	// Seconds are the columns beside it, such as NAME_2, that have values of the field too: see
+	// table/upgrade.go. They fill the column where it is null.
 	Seconds []string `json:"seconds,omitempty"`
 	// DropSeconds removes those.
 	DropSeconds bool `json:"dropSeconds,omitempty"`

@@ -105,7 +105,7 @@ func (r *reader) readJSON(text []byte) (b body, err error) {
 	case !isConnect && r.input == inputConnect:
 		return b, errNotConnect
 	case !isConnect:
-	case payload.IsNull(): // how the converters of early releases wrote a tombstone
+	case payload.IsNull(): // how the first converters of Kafka Connect wrote a tombstone
 		b.Data = nil
 	case payload.Type == datum.Any:
 		b.Value = payload

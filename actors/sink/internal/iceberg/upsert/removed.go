@@ -22,7 +22,7 @@ import (
 type Removed struct {
 	// Truncations has the latest of each source table.
 	Truncations map[string]rows.Order `json:"truncations,omitempty"`
-	// Truncation is the latest that an earlier release has applied to all rows.
+	// Truncation is one that applies to the rows of every source table. The sink keeps it, and adds none.
 	Truncation *rows.Order `json:"truncation,omitempty"`
 	// LastMove has the highest time and position of the moves that have carried unchanged values.
 	// A change after it concerns only the row of its own key.

@@ -15,7 +15,7 @@ import (
 )
 
 // A truncation removes the earlier rows of its source table, which rows.SourceTableColumn names.
-// A row is unnamed if that is null: an earlier release has written it, or the table lacks the column.
+// A row is unnamed if that is null: its source table is unknown, or the table lacks the column.
 
 // unnamed is the source table of such rows.
 const unnamed = ""
