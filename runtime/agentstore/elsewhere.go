@@ -51,12 +51,7 @@ func (s *search) twins() (twins []*candidate) {
 	for _, c := range s.stores {
 		dirs = append(dirs, c.Dir)
 	}
-	if s.AccountHome != "" && s.AccountHome != s.Home { // a store that an earlier release did not register
-		found, _ := storeplace.Of(s.Agent, s.AccountHome).Stores()
-		for _, f := range found {
-			dirs = append(dirs, f.Dir)
-		}
-	}
+	dirs = append(dirs, s.unregistered()...)
 	for i, dir := range dirs {
 		if slices.ContainsFunc(dirs[:i], func(other string) bool { return durable.SameFile(other, dir) }) || !persistence.Exists(dir) {
 			continue
@@ -118,19 +113,6 @@ func (c *candidate) isApartFrom(other *candidate) bool {
 // isOtherNode reports whether both the name and --data set the starting node apart from that of c.
 func (s *search) isOtherNode(c *candidate) bool {
 	return s.Node != "" && !s.DataOfNode && c.owner.Node != "" && c.owner.Node != s.Node
-}
-
-// ranUnrecorded reports whether an earlier release may have run the agent in c. Those recorded no
-// owner with --data or under sluice serve, and ran instances side by side.
-func (s *search) ranUnrecorded(c *candidate) bool {
-	if c.name != "" || !persistence.Exists(c.Dir) {
-		return false
-	}
-	if s.Node == "" {
-		return true
-	}
-	state, err := s.readState(c) // a node that has run no file has no owner either
-	return err != nil || len(state.Backlogs) > 0 || len(state.Sources) > 0
 }
 
 // remedy says how to deliver what c holds. A store opens only under the name of its node.

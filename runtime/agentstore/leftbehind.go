@@ -110,7 +110,7 @@ func (s *search) warnOfBacklogs(chosen *candidate) {
 
 func (c *candidate) ownerName() string {
 	if c.name == "" {
-		return "an agent of an earlier release"
+		return unknownOwner
 	}
 	return fmt.Sprintf("agent %s from %s", servertext.OneLine(c.name), c.owner)
 }

@@ -27,8 +27,8 @@ type owner struct {
 	Config  []string  `json:"config"`
 	Sources endpoints `json:"sources"`
 	Sinks   endpoints `json:"sinks"`
-	// Dirs are the checkpointDirs and dataDirs at the last start. They are nil only if an earlier
-	// release wrote the file.
+	// Dirs are the checkpointDirs and dataDirs at the last start. nil is unknown: see
+	// search.presumedDirs.
 	Dirs []string `json:"dirs"`
 	// Former were among its uses before, newest first. The store may still hold their events.
 	Former []string `json:"former,omitempty"`

@@ -136,8 +136,8 @@ func stakeIn(c, chosen *candidate, me owner) (s stake) {
 	case c == chosen, c.isCopyOf(chosen):
 		mine := !chosen.sameDirs && chosen.dirsChanged || c.sameName && c.sameFile
 		return stake{newer: mine && c.used.Sub(chosen.used) > time.Second} // tar rounds times
-	case chosen.name == "": // what it had is unknown, but an earlier release ran it with no second store in its directories
-		return stake{events: c.Inside || c.Linked}
+	case chosen.name == "":
+		return stakeBesideUnowned(c)
 	default:
 		gained, journals = without(gained, chosen.owner.uses()), without(journals, chosen.journals)
 	}

@@ -113,16 +113,10 @@ func (s *search) compare(c *candidate) {
 }
 
 func (s *search) compareDirs(c *candidate) {
-	mine, theirs := s.me.Dirs, c.owner.Dirs
-	if theirs == nil { // an earlier release recorded none, but the store's place tells
-		switch {
-		case c.Inside || c.Linked:
-			theirs = mine
-		case !c.Default || strings.HasSuffix(c.Dir, ".sluice"):
-			theirs = []string{c.Dir}
-		case s.shared.Usable(): // dataDirs had no effect
-			return
-		}
+	mine := s.me.Dirs
+	theirs, known := s.presumedDirs(c)
+	if !known {
+		return
 	}
 	c.sameDirs = len(mine) > 0 && slices.Equal(mine, theirs)
 	c.dirsChanged = !slices.Equal(mine, theirs) || c.owner.MoveDue

@@ -54,7 +54,7 @@ func observe(ctx context.Context, dir string, client *admin.Client) (o observati
 	return o
 }
 
-// ask also works with earlier releases, which post no Notice.
+// ask is for a process without a Notice: it runs, or stops and could not post one.
 func ask(ctx context.Context, client *admin.Client) state {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()

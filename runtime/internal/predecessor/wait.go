@@ -21,7 +21,7 @@ const (
 	signalTime = time.Second
 	// silenceTime is the same for one that does not answer, such as a killed one in an fsync.
 	silenceTime = 3 * time.Second
-	// portsTime is how long an earlier release may keep its ports after its store.
+	// portsTime is how long a process without a Notice may keep its ports after its store.
 	portsTime = time.Second
 	// overtime is how long a stop may outlast its deadline.
 	overtime = 30 * time.Second

@@ -35,7 +35,7 @@ func (p *Places) Link(store string) error {
 	var errs []error
 	for _, pointer := range p.pointers {
 		dir := filepath.Dir(pointer.Dir)
-		// Scripts name the store by its places in older versions.
+		// Users' scripts name the store by this path.
 		if slices.Index(p.checkpointDirs, dir) == 0 && holds(p.data, store) {
 			_ = point(dir+besideSuffix, store) // the parent need not be writable
 		}

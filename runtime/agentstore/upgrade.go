@@ -10,19 +10,27 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/sluicehq/sluice/internal/encoding/bounded"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/runtime/internal/storeplace"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
+
+// Earlier releases recorded less about a store's owner, or nothing. A store is chosen before it is opened, so no
+// migration can add that. This file has what is presumed instead; the first start then records the owner.
 
 const (
 	positionHashes       = "taildir-position.sha256"
 	positionFileBytesMax = 16 << 20
 )
 
-// fits is the migration from the releases that recorded no owner and went by the name alone. Their
+// unknownOwner names the owner of a store that has no record of one.
+const unknownOwner = "an agent of an earlier release"
+
+// fits is for the releases that recorded no owner and went by the name alone. Their
 // store stays with an agent whose sources can have run there, and which can deliver its events.
 func (s *search) fits(c *candidate) bool {
 	state, err := s.readState(c)
@@ -92,3 +100,45 @@ func tailsAny(s topologies.Settings, paths []string) bool {
 		return err == nil && slices.ContainsFunc(paths, pattern.MatchString)
 	})
 }
+
+// ranUnrecorded reports whether an earlier release may have run the agent in c. Those recorded no
+// owner with --data or under sluice serve, and ran instances side by side.
+func (s *search) ranUnrecorded(c *candidate) bool {
+	if c.name != "" || !persistence.Exists(c.Dir) {
+		return false
+	}
+	if s.Node == "" {
+		return true
+	}
+	state, err := s.readState(c) // a node that has run no file has no owner either
+	return err != nil || len(state.Backlogs) > 0 || len(state.Sources) > 0
+}
+
+// unregistered returns the stores in the account's home directory, which an earlier release did not register.
+func (s *search) unregistered() (dirs []string) {
+	if s.AccountHome == "" || s.AccountHome == s.Home {
+		return nil
+	}
+	found, _ := storeplace.Of(s.Agent, s.AccountHome).Stores()
+	for _, f := range found {
+		dirs = append(dirs, f.Dir)
+	}
+	return dirs
+}
+
+// presumedDirs returns the Dirs of the owner of c. Up to da169a4f none were recorded, but the store's place may tell.
+func (s *search) presumedDirs(c *candidate) (dirs []string, known bool) {
+	switch {
+	case c.owner.Dirs != nil:
+		return c.owner.Dirs, true
+	case c.Inside || c.Linked:
+		return s.me.Dirs, true
+	case !c.Default || strings.HasSuffix(c.Dir, ".sluice"):
+		return []string{c.Dir}, true
+	}
+	return nil, !s.shared.Usable() // with a usable home directory, dataDirs had no effect
+}
+
+// stakeBesideUnowned is stakeIn if the chosen store has no owner. What its agent had is unknown, but
+// an earlier release ran it with no second store in its directories.
+func stakeBesideUnowned(c *candidate) stake { return stake{events: c.Inside || c.Linked} }
