@@ -63,7 +63,7 @@ func (c *catalogue) create(batch []*creation) {
 			x.err = fmt.Errorf("create log %s: %w", x.name, err)
 			continue
 		}
-		x.log, l.fresh, made = l, true, append(made, x)
+		x.log, made = l, append(made, x)
 		w.Sets = append(w.Sets, KV{Key: keys.Registry(gid), Value: r.Encode()})
 		if home := l.index.Placement.Unsaved(); home != nil {
 			w.Sets = append(w.Sets, KV{Key: keys.Home(gid), Value: home})

@@ -15,7 +15,6 @@ var (
 	ErrUnknownDisk = disks.ErrUnknown  // the path is none of the store's directories
 	ErrDiskList    = disks.ErrList     // Options.Disks does not fit the store
 	ErrCordoned    = disks.ErrCordoned // the directory takes no more logs
-	ErrDiskFull    = disks.ErrFull     // the directory has no room for a log that is to move there
 )
 
 // OpProbe is the step that tests each of several disks twice a second. Like those of a segment on a

@@ -92,9 +92,8 @@ func TestABackupRestoresWholeLogsOntoAnyNumberOfDisks(t *testing.T) {
 				t.Errorf("log %s is at %+v, want all of it on the disk that it writes to", m.name, at)
 			}
 		}
-		format, _ := os.ReadFile(to.main + "/format")
-		if flat := strings.HasPrefix(string(format), "sluice store 5"); len(used) != len(to.disks)+1 || flat != (to.disks == nil) {
-			t.Errorf("with %d data disks: format %q, logs in %v", len(to.disks), format, used)
+		if len(used) != len(to.disks)+1 {
+			t.Errorf("with %d data disks: logs in %v", len(to.disks), used)
 		}
 		for _, disk := range to.disks {
 			if files, _ := filepath.Glob(disk + "/disk.segments/0000000[56]-*"); files != nil {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sluicehq/sluice/persistence/internal/datadir"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
 	"github.com/sluicehq/sluice/persistence/internal/packing"
 	"github.com/sluicehq/sluice/persistence/internal/sharedlog"
@@ -133,7 +132,7 @@ func (e *earlyAcks) busy(items []item) bool {
 	}
 	backlog := e.c.backlog()
 	busy := e.load.Busy(time.Now(), weight) || backlog.Paces() // slowed writers are not a quiet node
-	return busy && backlog.Admits(weight) && e.c.dir.UpgradeFormat(datadir.PackedFormat) == nil
+	return busy && backlog.Admits(weight)
 }
 
 // pick returns the writes that need no transaction, and notes those among them that are to be shared.

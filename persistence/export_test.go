@@ -2,7 +2,9 @@ package persistence
 
 import (
 	"github.com/sluicehq/sluice/persistence/internal/keys"
+	"github.com/sluicehq/sluice/persistence/internal/layout"
 	"github.com/sluicehq/sluice/persistence/internal/purge"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // DropSequenceForTest takes the key of the n-th transaction before the last
@@ -84,3 +86,25 @@ func (s *Store) CreationsForTest() int {
 
 // MoveForTest makes one pass of the mover.
 func (s *Store) MoveForTest() error { return s.mover.Pass() }
+
+// Unclean is a log that may lack what it has acknowledged.
+type Unclean struct{ Log, Why string }
+
+// Unclean returns the Raft logs that are marked unclean.
+func (s *Store) Unclean() (all []Unclean, err error) {
+	for _, l := range s.RaftLogs() {
+		why, err := l.Unclean()
+		if err != nil {
+			return nil, err
+		}
+		if why != "" {
+			all = append(all, Unclean{l.index.Name, why})
+		}
+	}
+	return all, nil
+}
+
+// AddGapForTest stores an offset gap of l, which shows at the next opening.
+func (s *Store) AddGapForTest(l *Log, first, next record.Offset, why string) error {
+	return s.Do(&Write{Sets: []KV{layout.VoidOf(l.index.GID, layout.Span{First: first, Next: next}, why)}})
+}

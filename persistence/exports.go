@@ -51,8 +51,6 @@ type (
 	Rewrite = compaction.Rewrite
 	// Report is what Check found, or Repair left.
 	Report = check.Report
-	// LogReport is one log of a Report.
-	LogReport = check.LogReport
 	// DiskReport is one directory of a Report.
 	DiskReport = check.DiskReport
 	// AgentState is what a store holds of one agent.
@@ -77,7 +75,6 @@ var (
 	ErrTrimmed      = batchio.ErrTrimmed      // the offset is below the log's start
 	ErrCut          = index.ErrCut            // the batch was truncated during the read
 	ErrRewriting    = compaction.ErrRewriting // the log is being compacted already
-	ErrDropped      = compaction.ErrDropped   // a compaction dropped the last batch of its range
 	ErrSnapshotOpen = backup.ErrSnapshotOpen  // another snapshot is open
 )
 

@@ -28,7 +28,6 @@ type Log struct {
 
 	queue *writeQueue
 	space *space.Gate
-	fresh bool // made since the store was opened
 
 	heldOffline     atomic.Pointer[error] // refuses writes while ReopenLog replays
 	endBeforeOutage record.Offset         // under catalogue.openMu

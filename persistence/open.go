@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
 	"github.com/sluicehq/sluice/persistence/internal/disks"
 	"github.com/sluicehq/sluice/persistence/internal/health"
+	"github.com/sluicehq/sluice/persistence/internal/migrate"
 	"github.com/sluicehq/sluice/persistence/internal/recovery"
 	"github.com/sluicehq/sluice/persistence/internal/repair"
 	"github.com/sluicehq/sluice/persistence/internal/witness"
@@ -23,6 +24,8 @@ type opening struct {
 	*Store
 	loader *recovery.Loader
 	repair *repair.Repair // in Repair only
+	// migrates says that this opening brings the store to the current format. recover decides it.
+	migrates bool
 }
 
 // run brings the store up: the lock, the witness, Badger, the logs, and what
@@ -49,13 +52,8 @@ func (rc *opening) run() (err error) {
 	if err := os.RemoveAll(rc.dir.SnapshotDir()); err != nil { // left by a crash during a backup
 		return err
 	}
-	if err := rc.dir.CheckFormat(old); err != nil {
-		if !rc.repair.Accepts(err) {
-			return err
-		}
-		if err := rc.dir.UpgradeFormat(datadir.PackedFormat); err != nil { // what the store holds is unknown
-			return err
-		}
+	if err := rc.checkFormat(old); err != nil {
+		return err
 	}
 	if err := rc.dir.SettleKeys(old); err != nil {
 		return err
@@ -121,6 +119,11 @@ func (rc *opening) run() (err error) {
 	if err := rc.stamp(); err != nil {
 		return err
 	}
+	if rc.migrates {
+		if err := migrate.Run(rc.dir, rc.migrationSteps()); err != nil {
+			return err
+		}
+	}
 	if err := rc.witness.Settle(); err != nil {
 		return err
 	}
@@ -129,6 +132,28 @@ func (rc *opening) run() (err error) {
 	_ = rc.space.Writable()             // logs a full disk, or writes the ballast
 	_ = os.RemoveAll(rc.dir.SpillDir()) // a leftover does no harm
 	return rc.repair.KeepAside(rc.dir)
+}
+
+// checkFormat refuses a format that this program does not know, and writes that of a new or repaired store.
+func (rc *opening) checkFormat(old bool) error {
+	switch err := rc.dir.CheckFormat(old); {
+	case err != nil && !rc.repair.Accepts(err):
+		return err
+	case rc.repair != nil: // it may bring back state of any age from the segments; the next Open migrates that
+		return rc.dir.WriteFormat(0)
+	case !old:
+		return rc.dir.WriteFormat(len(rc.migrationSteps()))
+	}
+	return nil
+}
+
+// migrationSteps returns the whole table.
+func (rc *opening) migrationSteps() []migrate.Step {
+	steps := migrate.Store{Logs: rc.catalogue.Indexes, Queue: rc.queue}.Steps()
+	for _, m := range rc.opt.Migrations {
+		steps = append(steps, migrate.Step{Name: m.Name, Run: func(p migrate.Progress) error { return m.Run(rc.Store, p) }})
+	}
+	return steps
 }
 
 // loadDisks finds the data disks, and gives each its own sync workers.
@@ -206,6 +231,14 @@ func (rc *opening) recover(old bool, w witness.Testimony) (err error) {
 	}
 	if rc.repair == nil {
 		if err := rc.dir.Disks.Verify(rc.loader); err != nil {
+			return err
+		}
+	}
+	// After the checks, so that a refused store stays with the release that wrote it. Before the
+	// committer, which writes only the current format.
+	rc.migrates = rc.repair == nil && (!rc.opt.KeepFormat || !migrate.CanPostpone(rc.dir, w.Clean))
+	if rc.migrates {
+		if err := migrate.Begin(rc.dir); err != nil {
 			return err
 		}
 	}

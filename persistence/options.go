@@ -9,6 +9,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
+	"github.com/sluicehq/sluice/persistence/internal/migrate"
 	"github.com/sluicehq/sluice/persistence/internal/witness"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -52,14 +53,28 @@ type Options struct {
 	Progress func(step string, done, total int64)
 	// Verified is given each intact batch that Check and Repair verify, until it returns. It may be nil.
 	Verified func(log string, batch []byte)
-	// Offline is for a command that opens the store of a stopped node. Nothing is packed, so the
-	// release that wrote the store can still open it.
+	// Offline is for a command that opens the store of a stopped node. Nothing is packed or purged.
 	Offline bool
+	// KeepFormat is for an Offline caller that only reads. The store is not migrated, unless its crash
+	// recovery has to write what its format does not allow.
+	KeepFormat bool
+	// Migrations follow the store's own steps. An Open without them leaves them to a later one.
+	Migrations []Migration
 	// SkipChild opens Badger in this process even after an unclean stop.
 	SkipChild bool
 	// BootID names the run of the machine; empty: the kernel's.
 	BootID string
 }
+
+// Migration is a step that converts what a user of the store keeps in it; see persistence/internal/migrate.
+type Migration struct {
+	Name string
+	// Run returns when its changes are durable. It must be idempotent.
+	Run func(*Store, MigrationProgress) error
+}
+
+// MigrationProgress is told how much of a Migration is done.
+type MigrationProgress = migrate.Progress
 
 // Faults is asked before everything that changes the disk, with the names of
 // the steps below and in persistence/segment.

@@ -207,7 +207,7 @@ func TestAStoreConvertsInLessFreeSpaceThanItHoldsAndTakesWritesMeanwhile(t *test
 			must(t, s.Do(w))
 		}
 		closeStore(t, s)
-		wantFormat(t, dir, 1)
+		wantNothingPacked(t, dir)
 
 		s = open(t, dir, reserve)
 		defer closeStore(t, s)

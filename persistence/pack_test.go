@@ -36,11 +36,10 @@ func wantIndex(t testing.TB, l *persistence.Log, maxKeys, maxBytes int) {
 	}
 }
 
-func wantFormat(t testing.TB, dir string, plain int) {
+func wantNothingPacked(t testing.TB, dir string) {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(dir, "format"))
-	if want := fmt.Sprintf("sluice store %d ", plain+btoi(suiteKeys != nil)); err != nil || !strings.HasPrefix(string(text), want) {
-		t.Fatalf("the format is %q, %v; want %q", text, err, want)
+	if files := slices.Concat(segmentFiles(t, dir, sharedFolder), segmentFiles(t, dir, packsFolder)); len(files) > 0 {
+		t.Fatalf("the store has %v, want no pack and no shared segment", files)
 	}
 }
 
@@ -66,14 +65,13 @@ func TestABusyLogIsPackedByItselfAndAQuietOneNeedsNoFile(t *testing.T) {
 		busy, idle := newModelLog(t, s, "busy"), newModelLog(t, s, "quiet")
 		idle.fill(t, s, 10)
 		time.Sleep(35 * time.Second)
-		wantFormat(t, dir, 1)
+		wantNothingPacked(t, dir)
 
 		busy.fill(t, s, 10_000)
 		idle.fill(t, s, 10)
 		if len(segmentFiles(t, dir, sharedFolder)) == 0 {
 			t.Fatal("a busy node has no shared segment")
 		}
-		wantFormat(t, dir, 5)
 		time.Sleep(35 * time.Second)
 		wantIndex(t, busy.l, 4, 400)
 		if files := slices.Concat(segmentFiles(t, dir, "*"), segmentFiles(t, dir, packsFolder)); len(files) != 1 {
@@ -141,7 +139,7 @@ func TestAStartConvertsWhatItFindsOnceThereIsRoom(t *testing.T) {
 		defer closeStore(t, s)
 		s.SimulateFullDisk(true)
 		time.Sleep(20 * time.Second)
-		wantFormat(t, dir, 1)
+		wantNothingPacked(t, dir)
 		s.SimulateFullDisk(false)
 		time.Sleep(2 * time.Second)
 		wantIndex(t, m.open(t, s), 1, 100)

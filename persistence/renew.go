@@ -28,7 +28,6 @@ func (c *catalogue) RenewLog(name string, o LogOptions, members bool, why string
 	if err != nil {
 		return nil, fmt.Errorf("renew log %s: %w", name, err)
 	}
-	l.fresh = true
 	gone := layout.Registration{Name: name, Flush: Always, Deleted: true}
 	w := &Write{Sets: []KV{{Key: keys.Registry(old.index.GID), Value: gone.Encode()}, {Key: keys.Registry(gid), Value: r.Encode()}}, after: old}
 	promised := []byte{KeyHardState}

@@ -175,10 +175,6 @@ func (s *Store) Logs() []string { return s.catalogue.Logs() }
 // RaftLogs are the logs of raft groups, in the order in which they were made.
 func (s *Store) RaftLogs() []*Log { return s.catalogue.RaftLogs() }
 
-// Unclean are the logs that were marked by this start or an earlier one, and by
-// nobody found clean since.
-func (s *Store) Unclean() (all []Unclean, err error) { return s.catalogue.Unclean() }
-
 // DoubtAll marks the logs of all groups of several: the store is found to be
 // less than it was. Logs that are not marked yet are so when it returns.
 func (s *Store) DoubtAll(why string) error { return s.catalogue.DoubtAll(why) }
@@ -213,14 +209,9 @@ func (s *Store) ID() string { return s.dir.ID }
 // adds to it.
 func (s *Store) Sequence() uint64 { return s.kv.Sequence() }
 
-// OpenedAt is the number of the newest transaction when the store was opened.
+// OpenedAt is the number of the newest transaction when the store was opened. If anyone has heard
+// of a higher one before that, the store is an older copy of itself that was put back.
 func (s *Store) OpenedAt() uint64 { return s.openedAt }
-
-// Stale says whether the store is an older copy of itself that was put back:
-// heard is the highest number of a transaction that anyone has heard of it,
-// before it was opened. What was acknowledged since that copy was made is not in
-// it; see DoubtAll.
-func (s *Store) Stale(heard uint64) bool { return heard > s.openedAt }
 
 // Snapshot captures everything that was acknowledged before the call, under every flush
 // policy. Writes, retention and compaction go on while it is read. Closing the store ends
@@ -276,10 +267,6 @@ func (s *Store) RotateKey(keys *encryption.Keyring) error {
 	}
 	return s.dir.Rotate(keys)
 }
-
-// UpgradeFormat makes releases that read only formats 1 and 2 refuse the store and its later
-// backups. Call it before a write that they would misread. Only the first call waits for the disk.
-func (s *Store) UpgradeFormat() error { return s.dir.UpgradeFormat(datadir.ExtendedFormat) }
 
 // FindLog returns the log called name, or nil. It creates none.
 func (s *Store) FindLog(name string) *Log { return s.catalogue.byName(name) }

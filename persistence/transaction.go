@@ -138,7 +138,7 @@ func (t *txn) bundle(b *bundle) {
 	index := b.log.index.WriterAt(keys.Entry(b.log.index.GID, 0))
 	index.Rows = t.rows
 	for _, e := range b.entries {
-		if e.Records() && index.Runs {
+		if e.Records() {
 			index.Add(e, nil)
 		} else {
 			t.entry(b.log.index.GID, e, nil)

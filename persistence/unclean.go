@@ -16,9 +16,6 @@ import (
 // takes the mark away itself. The only member of a group has nobody to ask: its
 // log goes on behind whatever may have been lost.
 
-// Unclean is a log that may lack what it has acknowledged.
-type Unclean struct{ Log, Why string }
-
 // UncleanKey is the mark of such a log: text that says why.
 func UncleanKey(log interface {
 	StateKey(family byte, more ...byte) []byte
@@ -53,24 +50,6 @@ func (l *Log) Unused() record.Offset {
 		return l.Next() + record.Offset(binary.BigEndian.Uint64(gap))
 	}
 	return max(l.Next(), record.Offset(l.queue.highBefore)) + recovery.DoubtSkip
-}
-
-// Fresh says whether the log was made since the store was opened. That of a
-// group that is older than its store has lost all it had.
-func (l *Log) Fresh() bool { return l.fresh }
-
-// Unclean implements Store.Unclean.
-func (c *catalogue) Unclean() (all []Unclean, err error) {
-	for _, l := range c.RaftLogs() {
-		why, err := l.Unclean()
-		if err != nil {
-			return nil, err
-		}
-		if why != "" {
-			all = append(all, Unclean{l.index.Name, why})
-		}
-	}
-	return all, nil
 }
 
 // DoubtAll implements Store.DoubtAll.

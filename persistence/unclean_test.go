@@ -155,20 +155,17 @@ func TestACopyThatWasPutBackIsStale(t *testing.T) {
 	if s.ID() != id || len(id) != 32 {
 		t.Errorf("its id was %q and is %q", id, s.ID())
 	}
-	if s.Stale(s.OpenedAt()) {
-		t.Error("stale though nothing is missing")
-	}
 	openRaft(t, s, persistence.Always).lead()
 	heard := s.Sequence()
 	closeStore(t, s)
 	s = open(t, dir)
-	if s.Stale(heard) {
+	if heard > s.OpenedAt() {
 		t.Errorf("opened at %d, heard %d, stale", s.OpenedAt(), heard)
 	}
 	closeStore(t, s)
 
 	s = open(t, old)
-	if s.ID() != id || !s.Stale(heard) {
+	if s.ID() != id || heard <= s.OpenedAt() {
 		t.Errorf("the copy of %s was opened at %d, %d was heard of it: not stale", s.ID(), s.OpenedAt(), heard)
 	}
 	if err := s.DoubtAll("an older copy was put back"); err != nil {
@@ -185,20 +182,6 @@ func TestACopyThatWasPutBackIsStale(t *testing.T) {
 	defer closeStore(t, other)
 	if other.ID() == id {
 		t.Error("two stores have one id")
-	}
-}
-
-func TestALogThatIsMadeIsFreshUntilTheStoreIsOpenedAgain(t *testing.T) {
-	dir := t.TempDir()
-	s := open(t, dir)
-	if l := openLog(t, s, "r", persistence.LogOptions{Raft: true}); !l.Fresh() {
-		t.Error("not fresh")
-	}
-	closeStore(t, s)
-	s = open(t, dir)
-	defer closeStore(t, s)
-	if l := openLog(t, s, "r", persistence.LogOptions{Raft: true}); l.Fresh() {
-		t.Error("fresh though it was there")
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/sluicehq/sluice/persistence/internal/datadir"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -198,11 +197,6 @@ func (q *writeQueue) check(w *Write) error {
 		same += len(a.Payload)
 		w.size += layout.EntryBytes
 		inline += len(a.Payload)
-		if a.Type&TypeAfterGap != 0 {
-			if err := q.dir.UpgradeFormat(datadir.PackedFormat); err != nil {
-				return err
-			}
-		}
 		if a.Cut || a.Anew {
 			if err := q.checkCut(a, i); err != nil {
 				return err

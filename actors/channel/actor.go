@@ -132,7 +132,6 @@ func (a *Actor) start() {
 			panic(err)
 		}
 		a.queue = q
-		a.trimSettled()
 	}
 	if !a.known {
 		a.known = true

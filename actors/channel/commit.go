@@ -378,14 +378,6 @@ func addStates(w *persistence.Write, commits []*commit) {
 // settledForGood is the answer that most get; made once.
 var settledForGood any = Committed{}
 
-// trimSettled trims the log to the stored cursor, which older versions left ahead
-// of it. If the store refuses, the next commit does it.
-func (a *Actor) trimSettled() {
-	if to := a.queue.First(); to > a.journal.Start() {
-		_ = a.disk.Try(&persistence.Write{Trims: []persistence.Trim{{Log: a.Log, To: to}}, Done: func(error) {}})
-	}
-}
-
 // keep stores a sink's state on its own.
 func (a *Actor) keep(ctx actor.Context, m Keep) {
 	w := new(persistence.Write)

@@ -156,14 +156,8 @@ func (a *Actor) only() bool { return a.Only != nil && !a.refilled && a.Only() }
 // submit implements host.
 func (a *Actor) submit(list []*replica.Write) {
 	for _, w := range list {
-		head := tierstate.HasHead(w)
-		w.Strict = w.Strict || head // files in the tier are deleted on the strength of it
+		w.Strict = w.Strict || tierstate.HasHead(w) // files in the tier are deleted on the strength of it
 		a.overrideFlush(w)
-		if head || a.tier.Tiered() {
-			if err := a.Store.UpgradeFormat(); err != nil {
-				panic(fmt.Errorf("write to %s: %w", a.ID, err))
-			}
-		}
 	}
 	a.inbox.handed(len(list))
 	for _, w := range list {

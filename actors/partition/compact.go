@@ -110,7 +110,7 @@ func (p *part) preparePass(ctx context.Context, compacting *supervise.Work, stab
 	c.Cuts = new(p.cuts())
 	aborted = c.Cuts.Abort(aborted, r.From, r.To)
 	began := time.Now()
-	pass, err = c.PrepareWith(partitionlog.WithProgress(ctx, compacting.Progress), log, r, p.producers.Producer, aborted, p.clock.Wall().UnixMilli())
+	pass, err = c.Prepare(partitionlog.WithProgress(ctx, compacting.Progress), log, r, p.producers.Producer, aborted, p.clock.Wall().UnixMilli())
 	if noSpace, ok := errors.AsType[*partitionlog.SpaceError](err); ok {
 		p.backoff.Store(newSpaceBackoff(config, noSpace.CopyBytes, began, time.Now()))
 	}

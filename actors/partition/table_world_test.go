@@ -111,7 +111,7 @@ func (n *simNode) compactTo(to record.Offset) {
 	n.w.truth.count.compactions++
 	n.w.trace("%d compacts %d to %d", n.id, i.start, to)
 	in := func(e simEntry) bool { return e.count() > 0 && e.Last >= i.start && e.Last < to }
-	cleaner := partitionlog.NewCleaner(1<<16, c.producers.State.Producers(), c.producers.State.Aborted(i.start, to), retention, n.w.now/ms)
+	cleaner := partitionlog.NewCleaner(1<<16, c.producers.State.Producer, c.producers.State.Aborted(i.start, to), retention, n.w.now/ms)
 	cleaner.Begin(i.start)
 	for _, e := range i.entries {
 		if in(e) {

@@ -89,6 +89,9 @@ func runImport(cmd *cobra.Command, f *agentFlags, o agent.ImportOptions, form st
 	if len(persistence.DisksOf(o.Dir)) > 0 { // an import adds and forgets no disk
 		o.Store.Offline, o.Store.Disks, o.Store.MainDiskLogs = true, cfg.Disks, broker.MainDiskLogs()
 	}
+	if o.DryRun {
+		o.Store.Offline, o.Store.KeepFormat = true, true
+	}
 	if o.Store.Keys, err = agent.StoreKeys(cfg.EncryptionKeyFile, &t.Agents[0]); err != nil {
 		return &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}

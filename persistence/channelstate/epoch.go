@@ -26,9 +26,6 @@ func (q *Queue) Taken() record.Offset {
 // RolledBack says that something is offered again.
 func (q *Queue) RolledBack() bool { return len(q.back) > 0 }
 
-// Out is the number of leases that are out.
-func (q *Queue) Out() int { return len(q.leases) }
-
 // Park notes that a lease is done for its holder, who has not settled it yet.
 func (q *Queue) Park(id uint64) {
 	if l, ok := q.leases[id]; ok {

@@ -43,7 +43,7 @@ type Letter struct {
 	Headers map[string]string `json:"headers"`
 	Body    []byte            `json:"body"`
 
-	// Lines of earlier releases lack what follows.
+	// A line may lack what follows.
 
 	// BinaryHeaders has the exact values of those Headers that are not UTF-8.
 	BinaryHeaders map[string][]byte `json:"binaryHeaders,omitempty"`

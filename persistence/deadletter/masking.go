@@ -23,8 +23,8 @@ func (l *Letter) AwaitedMasking() string {
 	return ""
 }
 
-// MayBeUnmasked is all that can be told without the source. It also holds for a rejected event of
-// an earlier release, which has recorded no Chain.
+// MayBeUnmasked is all that can be told without the source. It also holds for a rejected event
+// whose Chain is unknown.
 func (l *Letter) MayBeUnmasked() bool {
 	return l.AwaitedMasking() != "" || l.Chain == nil && l.Interceptor != ""
 }

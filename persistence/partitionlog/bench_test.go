@@ -36,7 +36,7 @@ func BenchmarkClean(b *testing.B) {
 	batch := batchOf(nobody, records...)
 	b.SetBytes(int64(len(batch)))
 	b.ReportAllocs()
-	c := partitionlog.NewCleaner(1<<20, nil, nil, 0, 0)
+	c := partitionlog.NewCleaner(1<<20, noProducer, nil, 0, 0)
 	var buf []byte
 	for b.Loop() {
 		c.Begin(0)

@@ -43,24 +43,9 @@ type Cleaner struct {
 }
 
 // NewCleaner begins a pass. The map of keys takes at most mapBytes; aborted are
-// the aborted transactions that overlap the range, producers those of the
-// State; tombstones are kept for deleteRetention, or Unlimited. now is in ms since the epoch.
-func NewCleaner(mapBytes int, producers []Producer, aborted []Aborted, deleteRetention time.Duration, now int64) *Cleaner {
-	return newCleaner(mapBytes, lookupIn(producers), aborted, deleteRetention, now)
-}
-
-func lookupIn(producers []Producer) func(int64) (Producer, bool) {
-	byID := make(map[int64]Producer, len(producers))
-	for _, p := range producers {
-		byID[p.ID] = p
-	}
-	return func(id int64) (Producer, bool) {
-		p, ok := byID[id]
-		return p, ok
-	}
-}
-
-func newCleaner(mapBytes int, producer func(int64) (Producer, bool), aborted []Aborted, deleteRetention time.Duration, now int64) *Cleaner {
+// the aborted transactions that overlap the range, and producer is State.Producer;
+// tombstones are kept for deleteRetention, or Unlimited. now is in ms since the epoch.
+func NewCleaner(mapBytes int, producer func(id int64) (Producer, bool), aborted []Aborted, deleteRetention time.Duration, now int64) *Cleaner {
 	c := &Cleaner{newest: newOffsetMap(mapBytes), retain: deleteRetention, now: now, last: producer, aborted: slices.Clone(aborted)}
 	slices.SortFunc(c.aborted, func(a, b Aborted) int { return cmp.Compare(a.First, b.First) })
 	return c

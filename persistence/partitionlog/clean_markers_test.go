@@ -28,7 +28,7 @@ func offsetCommits(outcomes ...bool) (*partitionlog.State, []record.Batch) {
 func offsetsLeft(t *testing.T, s *partitionlog.State, log []record.Batch) (offsets []record.Offset) {
 	t.Helper()
 	for now := range int64(4) {
-		c := partitionlog.NewCleaner(1<<16, s.Producers(), s.Aborted(0, s.Next()), 0, now)
+		c := partitionlog.NewCleaner(1<<16, s.Producer, s.Aborted(0, s.Next()), 0, now)
 		c.Begin(0)
 		for _, b := range log {
 			if _, err := c.Learn(b); err != nil {

@@ -117,7 +117,7 @@ func TestCompactionNeverChangesWhatAReaderKnowsOfAKey(t *testing.T) {
 				}
 				before, newest := readCommitted(upTo(decided), s.Aborted(0, stable))
 				last := lastBatches(s, l)
-				c := partitionlog.NewCleaner(0, s.Producers(), s.Aborted(r.From, r.To), config.DeleteRetention, now)
+				c := partitionlog.NewCleaner(0, s.Producer, s.Aborted(r.From, r.To), config.DeleteRetention, now)
 				if err := pass(c, l, r); err != nil {
 					t.Fatal(err)
 				}

@@ -196,13 +196,9 @@ type Pass struct {
 // Index.Recount(log, pass.From, pass.To), again in a goroutine. A pass that is
 // not wanted any more, because the partition stops, gets Cancel. A fetch reads
 // its batches first and asks for the aborted transactions then.
-func (c Compaction) Prepare(ctx context.Context, l *persistence.Log, r Range, producers []Producer, aborted []Aborted, now int64) (*Pass, error) {
-	return c.PrepareWith(ctx, l, r, lookupIn(producers), aborted, now)
-}
-
-// PrepareWith is Prepare without a copy of all producers: it looks them up as State.Producer does.
-func (c Compaction) PrepareWith(ctx context.Context, l *persistence.Log, r Range, producer func(id int64) (Producer, bool), aborted []Aborted, now int64) (*Pass, error) {
-	run := &passRun{Compaction: c, log: l, copy: l.Scratch(), cleaner: newCleaner(c.mapBytes(), producer, aborted, c.DeleteRetention, now)}
+// producer looks producers up as State.Producer does.
+func (c Compaction) Prepare(ctx context.Context, l *persistence.Log, r Range, producer func(id int64) (Producer, bool), aborted []Aborted, now int64) (*Pass, error) {
+	run := &passRun{Compaction: c, log: l, copy: l.Scratch(), cleaner: NewCleaner(c.mapBytes(), producer, aborted, c.DeleteRetention, now)}
 	defer run.closeSpill()
 	if c.Cuts != nil {
 		run.cleaner.cuts = *c.Cuts
@@ -219,7 +215,7 @@ func (c Compaction) PrepareWith(ctx context.Context, l *persistence.Log, r Range
 	}
 	spillErr := err // the copy fits without the spill file
 	c.Store, run.cleaner.newest = nil, nil
-	if p, err = c.PrepareWith(ctx, l, r, producer, aborted, now); err == nil {
+	if p, err = c.Prepare(ctx, l, r, producer, aborted, now); err == nil {
 		p.SpillErr = spillErr
 	}
 	return p, err

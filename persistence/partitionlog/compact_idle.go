@@ -23,8 +23,8 @@ type Backlog struct {
 	Learned record.Offset
 }
 
-// LoadBacklog reads what Pass.Finish has stored. For a log that an earlier version
-// has compacted that is the zero Backlog, which makes one pass due.
+// LoadBacklog reads what Pass.Finish has stored. Without that it is unknown, and the
+// zero Backlog makes one pass due.
 func LoadBacklog(l *persistence.Log) (Backlog, error) {
 	v, _, err := l.Get(l.StateKey(keyBacklog))
 	if err != nil || len(v) != 16 {

@@ -60,7 +60,7 @@ func (l *storedLog) add(batches ...record.Batch) {
 // compact runs a pass over all but the last record, and returns what the log then holds.
 func (l *storedLog) compact(c partitionlog.Compaction, now int64) []byte {
 	r := partitionlog.Range{Dirty: l.Rewritten(), To: l.Next() - 1, LearnTo: l.Next()}
-	pass, err := c.Prepare(l.t.Context(), l.Log, r, l.state.Producers(), l.state.Aborted(0, r.To), now)
+	pass, err := c.Prepare(l.t.Context(), l.Log, r, l.state.Producer, l.state.Aborted(0, r.To), now)
 	check(l.t, err)
 	l.state.DropAborted(pass.Gone)
 	check(l.t, pass.Finish())
@@ -186,7 +186,7 @@ func BenchmarkCompact(b *testing.B) {
 			runtime.GC()
 			before := cpuSeconds(b)
 			for b.Loop() {
-				pass, err := partitionlog.Compaction{Slot: slot, Store: l.store}.Prepare(ctx, l.Log, partitionlog.Range{To: l.Next() - 1}, nil, nil, 1)
+				pass, err := partitionlog.Compaction{Slot: slot, Store: l.store}.Prepare(ctx, l.Log, partitionlog.Range{To: l.Next() - 1}, noProducer, nil, 1)
 				check(b, err)
 				check(b, pass.SpillErr)
 				check(b, pass.Cancel())

@@ -111,7 +111,7 @@ func FuzzCleaner(f *testing.F) {
 			return
 		}
 		aborted := []partitionlog.Aborted{{Producer: 3, First: 0, Last: 1 << 61}}
-		c := partitionlog.NewCleaner(0, nil, aborted, 0, 100)
+		c := partitionlog.NewCleaner(0, noProducer, aborted, 0, 100)
 		c.Begin(0)
 		if _, err := c.Learn(batch); err != nil {
 			return

@@ -84,19 +84,6 @@ type gapScan struct {
 	unread []persistence.Entry
 }
 
-// search scans the lines that are wide enough for a gap of an earlier release. It leaves the last
-// offsets to the next scan, as they may be markers.
-func (s *gapScan) search(lines []line) {
-	s.Records(s.log.Start())
-	for _, l := range lines {
-		end := lines[len(lines)-1].next
-		if int64(l.next)-s.Next >= offsetgap.UntrackedMin {
-			s.scanTo(min(l.next+1, end)) // the marker that ends a gap may begin the next line
-		}
-		s.Records(min(l.next, end-unreadMax))
-	}
-}
-
 func (s *gapScan) scanTo(end record.Offset) {
 	if s.Next >= int64(end) {
 		return

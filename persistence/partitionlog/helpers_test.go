@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -139,3 +140,5 @@ func (l *memoryLog) Read(e persistence.Entry, buf []byte) ([]byte, error) {
 	}
 	return buf, persistence.ErrTrimmed
 }
+
+func noProducer(int64) (partitionlog.Producer, bool) { return partitionlog.Producer{}, false }

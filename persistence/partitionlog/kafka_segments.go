@@ -75,7 +75,7 @@ func (k *kafkaSegments) trim(start record.Offset) {
 }
 
 // AppendSegments appends a snapshot of the segments that Kafka would have; FORMAT.md describes it.
-// It is no part of Append's, which earlier releases read.
+// It is stored apart from Append's.
 func (x *Index) AppendSegments(b []byte) []byte {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -149,7 +149,7 @@ func (w *world) compact() error {
 		w.say("nothing to do: from %d, new from %d to %d", r.From, r.Dirty, r.To)
 		return err
 	}
-	c := partitionlog.NewCleaner(w.compaction.MapBytes, w.state.Producers(), w.state.Aborted(r.From, r.To), w.compaction.DeleteRetention, w.now)
+	c := partitionlog.NewCleaner(w.compaction.MapBytes, w.state.Producer, w.state.Aborted(r.From, r.To), w.compaction.DeleteRetention, w.now)
 	c.Begin(r.Dirty)
 	for i, e := range w.log.entries {
 		if e.Base < r.Dirty || e.Last >= r.To {

@@ -21,7 +21,7 @@ func TestCompactionPassesABrokenBatchAndLearnsNothingFromIt(t *testing.T) {
 	for _, b := range []record.Batch{batchOf(nobody, keyed("a", "old"), keyed("b", "kept")), notGzip, halfGood, batchOf(nobody, keyed("a", "new"))} {
 		l.add(b)
 	}
-	if err := pass(partitionlog.NewCleaner(0, nil, nil, time.Hour, 0), l, partitionlog.Range{To: l.next}); err != nil {
+	if err := pass(partitionlog.NewCleaner(0, noProducer, nil, time.Hour, 0), l, partitionlog.Range{To: l.next}); err != nil {
 		t.Fatal(err)
 	}
 	if len(l.batches) != 4 || !bytes.Equal(l.batches[1][17:], notGzip[17:]) || !bytes.Equal(l.batches[2][17:], halfGood[17:]) {

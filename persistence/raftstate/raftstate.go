@@ -384,19 +384,3 @@ func (s *State) Compact(w *persistence.Write, to record.Offset) error {
 	s.others = slices.Delete(s.others, 0, gone)
 	return nil
 }
-
-// Terms calls fn for each term that has entries, with the offset at which it
-// begins. The first may have begun earlier than what is kept.
-func (s *State) Terms(fn func(term uint64, begin record.Offset)) {
-	last := uint64(0)
-	if s.mark.Index > 0 {
-		last = s.mark.Term
-		fn(last, 0)
-	}
-	for _, e := range s.others {
-		if e.Term > last {
-			last = e.Term
-			fn(last, e.Base)
-		}
-	}
-}

@@ -310,11 +310,6 @@ func (l *Log) Sync() error {
 	return u.Sync()
 }
 
-// SyncSmall is Sync.
-//
-// Deprecated: use Sync.
-func (l *Log) SyncSmall() error { return l.Sync() }
-
 // Unsynced is what was appended and not yet synced at one moment.
 type Unsynced struct {
 	log   *Log

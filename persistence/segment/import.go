@@ -1,7 +1,6 @@
 package segment
 
 import (
-	"bytes"
 	"io"
 	"os"
 
@@ -12,12 +11,8 @@ import (
 // one), with this log's cipher. Frames keep their order and their indexes but not their
 // places: moved is given each batch and directory as it is stored now, and its place in raw. What is no
 // authentic frame in raw becomes a hole. The file is durable after Sync.
-func (l *Log) Import(id uint32, raw []byte, from *encryption.Cipher, moved func(f *Frame, was Place) error) error {
-	return l.ImportFrom(id, bytes.NewReader(raw), from, moved)
-}
-
-// ImportFrom is Import for a stream. It holds one frame at a time.
-func (l *Log) ImportFrom(id uint32, raw io.Reader, from *encryption.Cipher, moved func(f *Frame, was Place) error) error {
+// It holds one frame at a time.
+func (l *Log) Import(id uint32, raw io.Reader, from *encryption.Cipher, moved func(f *Frame, was Place) error) error {
 	if err := os.MkdirAll(l.dir, 0o700); err != nil {
 		return err
 	}

@@ -14,7 +14,6 @@ import (
 
 	"github.com/sluicehq/sluice/internal/encoding/binread"
 	"github.com/sluicehq/sluice/internal/encoding/checksum"
-	"github.com/sluicehq/sluice/internal/encoding/sparse"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/encryption"
 )
@@ -23,9 +22,6 @@ const (
 	magicPrefix    = "sluice backup "
 	magic          = magicPrefix + "3\n"
 	encryptedMagic = magicPrefix + "4\n"
-	// Earlier releases neither write nor read holes.
-	denseMagic          = magicPrefix + "1\n"
-	denseEncryptedMagic = magicPrefix + "2\n"
 
 	recordHead = 5       // kind and length
 	recordMax  = 4 << 20 // of a payload: a page of keys and one more value fit
@@ -55,6 +51,8 @@ type Header struct {
 	Node    string                   `json:"node,omitempty"`    // unknown for a stopped node
 	Version string                   `json:"version,omitempty"` // of the program that wrote it
 	Store   persistence.SnapshotInfo `json:"store"`
+
+	countsDeadBytes bool // Store.Bytes is the size of the backup, but more than the restored store needs
 }
 
 // failure is the payload of a kindFailed record.
@@ -70,25 +68,18 @@ func (f *failure) Is(target error) bool { return f.Disk && target == ErrNodeDisk
 // misplaced record is found as well.
 type writer struct {
 	w      io.Writer
-	dense  bool // for a client of an earlier release
 	crc    uint32
 	buf    []byte
 	stream *streamCipher // nil in a plain backup, and before the header
 }
 
 func newWriter(w io.Writer, encrypted bool) (*writer, error) {
-	_, dense := w.(sparse.Dense)
 	start := magic
-	switch {
-	case dense && encrypted:
-		start = denseEncryptedMagic
-	case dense:
-		start = denseMagic
-	case encrypted:
+	if encrypted {
 		start = encryptedMagic
 	}
 	_, err := io.WriteString(w, start)
-	return &writer{w: w, dense: dense}, err
+	return &writer{w: w}, err
 }
 
 // header writes the first record. With a Cipher, those after it are sealed.
@@ -155,7 +146,6 @@ type reader struct {
 	buf     []byte
 	kind    byte
 	payload []byte
-	dense   bool // the backup has dead bytes, and its header counts them
 
 	wrapped encryption.Wrapped // zero in a plain backup
 	stream  *streamCipher      // nil until unlock: payloads stay sealed
@@ -171,13 +161,13 @@ func newReader(from io.Reader) (*reader, Header, error) {
 	n, err := io.ReadFull(r.r, start)
 	r.offset = int64(n)
 	text := string(start[:n])
-	r.dense = text == denseMagic || text == denseEncryptedMagic
+	current := upgradeMagic(text)
 	switch {
 	case err != nil && (strings.HasPrefix(magicPrefix, text) || strings.HasPrefix(text, magicPrefix)):
 		return nil, h, r.readError(err)
 	case !strings.HasPrefix(text, magicPrefix):
 		return nil, h, fmt.Errorf("%w, or this is no file written by sluice backup: it begins with %q", ErrDamaged, text)
-	case text != magic && text != encryptedMagic && !r.dense:
+	case current != magic && current != encryptedMagic:
 		return nil, h, fmt.Errorf("%w, or a newer version of sluice wrote it: it begins with %q", ErrDamaged, text)
 	}
 	if err := r.next(); err != nil {
@@ -188,9 +178,10 @@ func newReader(from io.Reader) (*reader, Header, error) {
 		return nil, h, r.damaged("invalid header")
 	}
 	r.wrapped, _ = encryption.ParseWrapped(stored.Keys) // zero if there are none
-	if r.encrypted() != (text == encryptedMagic || text == denseEncryptedMagic) {
+	if r.encrypted() != (current == encryptedMagic) {
 		return nil, h, r.damaged("invalid header")
 	}
+	stored.upgrade(text)
 	return r, stored.Header, nil
 }
 

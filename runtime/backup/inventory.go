@@ -74,7 +74,7 @@ func (s *Set) Add(ctx context.Context, from io.Reader, keys *encryption.Keyring,
 	case err != nil:
 		return err
 	case inv == nil:
-		return errors.New("it is intact, but has no list of partitions: it is of a standalone node, or an earlier release wrote it")
+		return errNoInventory
 	case slices.Contains(s.stores, h.Store.ID):
 		return errors.New("another of the files is a backup of the same node: name one for each node")
 	case s.newest == nil:

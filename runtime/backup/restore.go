@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/internal/encoding/sparse"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/encryption"
+	"github.com/sluicehq/sluice/runtime/internal/migrate"
 )
 
 // Summary describes a backup that was written, verified or restored.
@@ -161,7 +162,7 @@ type RestoreOptions struct {
 // storeOptions unlocks r, and returns the options of the new store.
 func (o RestoreOptions) storeOptions(r *reader) (persistence.RestoreOptions, error) {
 	to := persistence.RestoreOptions{
-		Options: persistence.Options{Log: o.Log, Keys: o.Keys, Disks: o.Disks, MainDiskLogs: broker.MainDiskLogs()},
+		Options: persistence.Options{Log: o.Log, Keys: o.Keys, Disks: o.Disks, MainDiskLogs: broker.MainDiskLogs(), Migrations: migrate.Steps()},
 		Extra:   append([]string{stagingDir}, nodeFiles...), KeepOffsets: o.KeepOffsets,
 	}
 	if o.Decrypt {
@@ -203,7 +204,7 @@ func Restore(ctx context.Context, from io.Reader, dir string, o RestoreOptions) 
 	if err != nil {
 		return Summary{}, err
 	}
-	if r.dense {
+	if h.countsDeadBytes {
 		h.Store.Bytes = 0 // its zeros take no space, so only the attempt shows whether it fits
 	}
 	var gaps map[string]int64

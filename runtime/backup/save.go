@@ -24,7 +24,7 @@ import (
 )
 
 // OpenStopped returns the backup of a data directory whose node is not running. It opens
-// the store as a start would, and holds its lock until the stream is closed.
+// the store as a start would, but without migrating it, and holds its lock until the stream is closed.
 func OpenStopped(dir string, h Header, o persistence.Options) (io.ReadCloser, error) {
 	if _, err := os.ReadDir(dir); err != nil {
 		return nil, err
@@ -38,7 +38,8 @@ func OpenStopped(dir string, h Header, o persistence.Options) (io.ReadCloser, er
 	if err := checkOwner(dir); err != nil {
 		return nil, err
 	}
-	o.Offline, o.MainDiskLogs = true, append(broker.MainDiskLogs(), o.MainDiskLogs...)
+	o.Offline, o.KeepFormat = true, true
+	o.MainDiskLogs = append(broker.MainDiskLogs(), o.MainDiskLogs...)
 	store, err := persistence.Open(dir, o)
 	if err != nil {
 		return nil, err

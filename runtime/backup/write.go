@@ -77,9 +77,6 @@ func (c *copier) node(store *persistence.Store, dir string, h Header) error {
 		return err
 	}
 	defer snapshot.Close()
-	if c.out.dense {
-		snapshot.KeepDeadFrames()
-	}
 	h.Store = snapshot.Info
 	sealing := c.cipher
 	if sealing != nil { // after the snapshot, so that it has the key of every segment

@@ -371,6 +371,17 @@ func (d *Deployments) Restore(ctx context.Context) error {
 	})
 }
 
+// handOver gives the cluster what was deployed while the node ran without a broker, and so is in
+// the node's folder.
+func (d *Deployments) handOver(ctx context.Context) error {
+	return d.eachStored(func(path string, def Definition) error {
+		if _, _, err := d.commit(ctx, def, d.registry.Commit, Options{}); err != nil {
+			return err
+		}
+		return os.Remove(path)
+	})
+}
+
 // eachStored calls use for each definition in the node's folder, also after a failure.
 func (d *Deployments) eachStored(use func(path string, def Definition) error) error {
 	if d.dir == "" {

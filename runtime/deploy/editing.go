@@ -50,12 +50,7 @@ func (d *Deployments) Definition(name string, version int) (def Definition, is i
 	return def, 0, fmt.Errorf("topology %q: %w", name, ErrNotFound)
 }
 
-// DeployOver deploys def from the API, but only if the Digest of the deployed definition is
-// still revision, or there still is none for NoRevision.
-func (d *Deployments) DeployOver(ctx context.Context, def Definition, revision string) (topologies.Plan, []topologies.Fault, error) {
-	return d.deployOver(ctx, def, Options{IfRevision: revision})
-}
-
+// deployOver deploys def from the API, if the condition o.IfRevision holds.
 func (d *Deployments) deployOver(ctx context.Context, def Definition, o Options) (topologies.Plan, []topologies.Fault, error) {
 	revision := o.IfRevision
 	if def.Name == "" {

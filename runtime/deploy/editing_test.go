@@ -21,7 +21,7 @@ func TestEditingDeploysOnlyOverTheRevisionItBeganWith(t *testing.T) {
 		{second, first.Digest(), nil},
 		{late, first.Digest(), deploy.ErrConflict},
 	} {
-		if _, _, err := d.DeployOver(t.Context(), step.def, step.over); !errors.Is(err, step.want) {
+		if _, _, err := d.Apply(t.Context(), step.def, deploy.Options{IfRevision: step.over}); !errors.Is(err, step.want) {
 			t.Errorf("step %d: %v, want %v", i, err, step.want)
 		}
 	}

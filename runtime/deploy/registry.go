@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"time"
 
@@ -480,15 +479,4 @@ func (d *Deployments) scalable(agent, sink string) (name string, err error) {
 		err = fmt.Errorf("%w; did you mean %q?", err, near)
 	}
 	return "", err
-}
-
-// handOver gives the cluster what an earlier version of sluice kept in the
-// node's folder.
-func (d *Deployments) handOver(ctx context.Context) error {
-	return d.eachStored(func(path string, def Definition) error {
-		if _, _, err := d.commit(ctx, def, d.registry.Commit, Options{}); err != nil {
-			return err
-		}
-		return os.Remove(path)
-	})
 }

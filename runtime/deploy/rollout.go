@@ -12,7 +12,8 @@ import (
 // Options say how a topology is changed over the API. With none, the change returns when this
 // node has applied it, whether or not its components work.
 type Options struct {
-	// IfRevision is the condition of DeployOver; "" is none.
+	// IfRevision, unless empty, is the Digest that the deployed definition must still have, or NoRevision
+	// if there must be none.
 	IfRevision string
 	// NoWait returns as soon as the cluster has stored the change.
 	NoWait bool

@@ -9,11 +9,8 @@ import (
 	"github.com/sluicehq/sluice/persistence"
 )
 
-var (
-	incarnationKey = persistence.NodeKey("incarnation")
-	// runsKey lists the store's last incarnations. Earlier releases change only incarnationKey.
-	runsKey = persistence.NodeKey("runs")
-)
+// runsKey lists the store's last incarnations, 8 bytes each. The newest is the last.
+var runsKey = persistence.NodeKey("runs")
 
 // runsMax is how many starts in a row may fail before a run on another directory is forgotten.
 const runsMax = 1000
@@ -28,25 +25,21 @@ type incarnations struct {
 
 func nextIncarnation(store *persistence.Store, now time.Time, log *slog.Logger) incarnations {
 	next := incarnations{incarnation: uint64(now.UnixNano()), unsaved: true}
-	if v, _, _ := store.Get(incarnationKey); len(v) == 8 { // after an error it is unknown
-		last := binary.BigEndian.Uint64(v)
-		restored, _ := store.Restored()    // the broker reports the error
-		listed, _, _ := store.Get(runsKey) // without it, the last one is known
+	if listed, _, _ := store.Get(runsKey); len(listed) >= 8 { // after an error they are unknown
+		last := binary.BigEndian.Uint64(listed[len(listed)-8:])
+		restored, _ := store.Restored() // the broker reports the error
 		next.incarnation = max(next.incarnation, last+1)
-		next.earlierRuns = earlierRuns(listed, last, restored.Incarnation*uint64(time.Microsecond))
+		next.earlierRuns = earlierRuns(listed, restored.Incarnation*uint64(time.Microsecond))
 	}
 	next.saveIncarnation(store, log)
 	return next
 }
 
-// earlierRuns takes the values of runsKey and incarnationKey, and the time of the last restore or 0.
-func earlierRuns(listed []byte, last, restoredAt uint64) []uint64 {
+// earlierRuns takes the value of runsKey, which is not empty, and the time of the last restore or 0.
+func earlierRuns(listed []byte, restoredAt uint64) []uint64 {
 	var runs []uint64
 	for ; len(listed) >= 8; listed = listed[8:] {
 		runs = append(runs, binary.BigEndian.Uint64(listed))
-	}
-	if len(runs) == 0 || runs[len(runs)-1] != last {
-		runs = []uint64{last}
 	}
 	if runs[0] < restoredAt {
 		runs = slices.DeleteFunc(runs, func(run uint64) bool { return run <= restoredAt })
@@ -64,8 +57,8 @@ func (i *incarnations) saveIncarnation(store *persistence.Store, log *slog.Logge
 	for _, run := range i.earlierRuns {
 		runs = binary.BigEndian.AppendUint64(runs, run)
 	}
-	own := binary.BigEndian.AppendUint64(nil, i.incarnation)
-	err := store.Do(&persistence.Write{Sets: []persistence.KV{{Key: incarnationKey, Value: own}, {Key: runsKey, Value: append(runs, own...)}}})
+	runs = binary.BigEndian.AppendUint64(runs, i.incarnation)
+	err := store.Do(&persistence.Write{Sets: []persistence.KV{{Key: runsKey, Value: runs}}})
 	i.unsaved = err != nil
 	if i.unsaved {
 		log.Warn("cannot store the node's incarnation number; the next start may take the directory for an old copy", "err", err)

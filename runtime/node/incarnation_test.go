@@ -10,23 +10,21 @@ import (
 	"github.com/sluicehq/sluice/persistence"
 )
 
-func TestEarlierRunsBeginAfterARestoreOrAnEarlierRelease(t *testing.T) {
+func TestEarlierRunsBeginAfterARestore(t *testing.T) {
 	var listed []byte
 	for _, run := range []uint64{10, 20, 30} {
 		listed = binary.BigEndian.AppendUint64(listed, run)
 	}
 	for name, c := range map[string]struct {
-		listed           []byte
-		last, restoredAt uint64
-		want             []uint64
+		listed     []byte
+		restoredAt uint64
+		want       []uint64
 	}{
-		"three starts":              {listed, 30, 0, []uint64{10, 20, 30}},
-		"an upgrade":                {nil, 30, 0, []uint64{30}},
-		"an earlier release ran":    {listed, 40, 0, []uint64{40}},
-		"a restore":                 {listed, 30, 35, []uint64{35}},
-		"a start since the restore": {listed, 30, 25, []uint64{25, 30}},
+		"three starts":              {listed, 0, []uint64{10, 20, 30}},
+		"a restore":                 {listed, 35, []uint64{35}},
+		"a start since the restore": {listed, 25, []uint64{25, 30}},
 	} {
-		if got := earlierRuns(c.listed, c.last, c.restoredAt); !slices.Equal(got, c.want) {
+		if got := earlierRuns(c.listed, c.restoredAt); !slices.Equal(got, c.want) {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/balance"
 	"github.com/sluicehq/sluice/runtime/internal/faults"
 	"github.com/sluicehq/sluice/runtime/internal/link"
+	"github.com/sluicehq/sluice/runtime/internal/migrate"
 	"github.com/sluicehq/sluice/runtime/internal/security/acl"
 )
 
@@ -136,7 +137,7 @@ func Open(o Options) (*Node, error) {
 	slowDisk := new(faults.SlowDisk)
 	store, err := openOwned(&o.Config, persistence.Options{
 		Flush: flush, Threshold: int(o.Config.ValueThreshold), MinFree: o.Config.MinFree, Log: o.Log, Fatal: o.Fatal, Keys: keys,
-		Faults: storeFaults(o.Config, slowDisk), Disks: o.Config.Disks, MainDiskLogs: broker.MainDiskLogs(),
+		Faults: storeFaults(o.Config, slowDisk), Disks: o.Config.Disks, MainDiskLogs: broker.MainDiskLogs(), Migrations: migrate.Steps(),
 	})
 	if err != nil {
 		return nil, err

@@ -15,9 +15,6 @@ type Reader interface {
 	SkipHole() (int64, error)
 }
 
-// Dense marks a Writer whose receiver does not know holes.
-type Dense struct{ io.Writer }
-
 // SkipHole skips a hole if r is a Reader.
 func SkipHole(r io.Reader) (int64, error) {
 	if s, ok := r.(Reader); ok {

@@ -123,15 +123,6 @@ func (p *Snapshot) pinFolder(x *snapshotLog, dir string, end segment.Position) e
 	return nil
 }
 
-// KeepDeadFrames makes Segments return segments as they are stored, and updates Info.Bytes. A restore
-// by an earlier release needs that: it does not expect a hole in an active segment.
-func (p *Snapshot) KeepDeadFrames() {
-	p.keepDead, p.Info.Bytes = true, min(p.keyBytes, p.tableBytes)
-	for _, seg := range p.segments {
-		p.Info.Bytes += seg.size
-	}
-}
-
 // Segments calls fn with the path within the store's directory and the content of every
 // segment that is needed, with zeros in place of dead frames. Each is verified first, and
 // released afterwards. It returns *ErrDamaged if a live batch is damaged.
@@ -165,9 +156,6 @@ func (p *Snapshot) copySegment(seg *snapshotSegment, fn func(string, io.Reader) 
 			if err := p.verifyBatches(seg, flaws.Garbage); err != nil {
 				return err
 			}
-		}
-		if p.keepDead {
-			content = sparse.NewMask(file.File, file.Size)
 		}
 		if !seg.disk.Main() {
 			content = &diskReader{disk: seg.disk, content: content}

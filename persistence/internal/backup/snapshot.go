@@ -24,12 +24,13 @@ var ErrSnapshotOpen = errors.New("another backup of this node is running")
 
 // SnapshotInfo describes a snapshot. BeginRestore needs it back.
 type SnapshotInfo struct {
-	Format   int       `json:"format"` // of the store
-	ID       string    `json:"id"`     // of the store
-	Taken    time.Time `json:"taken"`
-	Sequence uint64    `json:"sequence"` // no transaction in the snapshot is newer
-	High     int64     `json:"high"`     // no offset in the snapshot is higher
-	NextGID  uint32    `json:"nextGid"`
+	Format    int       `json:"format"` // of the store
+	Encrypted bool      `json:"encrypted,omitempty"`
+	ID        string    `json:"id"` // of the store
+	Taken     time.Time `json:"taken"`
+	Sequence  uint64    `json:"sequence"` // no transaction in the snapshot is newer
+	High      int64     `json:"high"`     // no offset in the snapshot is higher
+	NextGID   uint32    `json:"nextGid"`
 	// Clustered reports whether any log has replicas on other nodes.
 	Clustered bool  `json:"clustered"`
 	Logs      int   `json:"logs"`
@@ -51,7 +52,6 @@ type Snapshot struct {
 	tableBytes int64 // of Badger at the beginning
 	keyBytes   int64 // of the live keys and their values
 	damage     error // what findLive met; Keys and Segments return it
-	keepDead   bool  // see KeepDeadFrames
 
 	mu     sync.Mutex // held while Badger is in use, so that the store can close safely
 	txn    badgerdb.ReadTxn
@@ -173,7 +173,8 @@ func (p *Snapshot) begin() (logs []*index.Log, err error) {
 		p.txn = s.KV.View()
 		logs, offline = all, checkOnline(all) // now: one that returns later has more than the transaction sees
 		p.Info = SnapshotInfo{
-			Format: int(s.Dir.BackupFormat()), ID: s.Dir.ID, Taken: time.Now().UTC(), High: high, NextGID: nextGID, Logs: len(logs),
+			Format: s.Dir.Format.Number, Encrypted: s.Dir.Cipher != nil, ID: s.Dir.ID,
+			Taken: time.Now().UTC(), High: high, NextGID: nextGID, Logs: len(logs),
 			Sequence: s.KV.Sequence() + 1, // the committer counts a transaction after it is visible
 		}
 	})

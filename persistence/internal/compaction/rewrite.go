@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"github.com/sluicehq/sluice/persistence/internal/datadir"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
@@ -181,9 +180,6 @@ func (r *Rewrite) endRun() error {
 		}
 		r.run.Reset(r.g.Segs)
 		return nil
-	}
-	if err := r.l.index.Dir.UpgradeFormat(datadir.PackedFormat); err != nil {
-		return err
 	}
 	packed, err := r.run.Finish()
 	if err == nil {

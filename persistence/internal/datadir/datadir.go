@@ -10,8 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"sync"
-	"sync/atomic"
 
 	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/persistence/encryption"
@@ -41,7 +39,7 @@ type Options struct {
 
 // Dir is the store's directory: its layout, its lock, and the small files beside
 // Badger and the segments. It works whether or not Badger can be opened.
-// Only its format changes once the store is open.
+// Its fields do not change once the store is open.
 type Dir struct {
 	Path string
 	Options
@@ -50,24 +48,21 @@ type Dir struct {
 	Shared    *sharedlog.Log
 	Cipher    *encryption.Cipher // nil: the store is not encrypted
 	Lock      *os.File
+	Format    Format
 	ID        string
 	Boot      [16]byte
 	Restoring bool // in Restore.Finish only
 	// SurveyLogs, unless nil, says what each log would lose without Badger.
 	SurveyLogs func() []health.Doubt
-
-	plain     atomic.Int32 // the Format, without encryption
-	upgrading sync.Mutex
 }
 
 func New(path string, opt Options) *Dir {
 	dd := &Dir{Path: path, Options: opt, Files: segment.NewFiles(opt.OpenFiles), Shared: new(sharedlog.Log), Boot: bootID(opt.BootID)}
 	dd.Disks = disks.New(disks.Env{
 		Main: path, Listed: opt.DataDisks, Offline: opt.Offline, Log: opt.Log, Stat: space.Statfs,
-		Reserve:       func(size int64) int64 { return cmp.Or(opt.MinFree, space.DefaultReserve(size)) },
-		Before:        func(op, path string) error { return segment.Before(opt.Faults, op, path) },
-		UpgradeFormat: func() error { return dd.UpgradeFormat(DisksFormat) },
-		Owner:         dd.owner,
+		Reserve: func(size int64) int64 { return cmp.Or(opt.MinFree, space.DefaultReserve(size)) },
+		Before:  func(op, path string) error { return segment.Before(opt.Faults, op, path) },
+		Owner:   dd.owner,
 	})
 	return dd
 }
@@ -77,9 +72,12 @@ func (dd *Dir) SegmentDir() string { return filepath.Join(dd.Path, "segments") }
 
 // writeFile replaces a small file: the old content or the new, never a mix.
 func (dd *Dir) writeFile(name string, content []byte) error {
-	path := filepath.Join(dd.Path, name)
+	return dd.replaceFile(name, filepath.Join(dd.Path, name+".new"), content)
+}
+
+func (dd *Dir) replaceFile(name, temp string, content []byte) error {
 	syncDir := func(dir string) error { return segment.SyncDir(dd.Faults, dir) }
-	return durable.File{Path: path, Temp: path + ".new", SyncDir: syncDir}.Replace(content)
+	return durable.File{Path: filepath.Join(dd.Path, name), Temp: temp, SyncDir: syncDir}.Replace(content)
 }
 
 func (dd *Dir) CloseSegments() {

@@ -23,16 +23,15 @@ const OpKeys = "keys.write"
 
 // WrappedKeys implements persistence.WrappedKeys.
 func WrappedKeys(dir string) ([]encryption.Wrapped, error) {
-	format, err := os.ReadFile(filepath.Join(dir, "format"))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	format, err := readFormat(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, errCorruptFormat) {
 		return nil, err
 	}
-	version, _ := parseFormat(format)
-	if version.Known() && !version.Encrypted() {
+	if format.Encryption == plainWord {
 		return nil, nil
 	}
 	var copies []encryption.Wrapped
-	encrypted := version.Encrypted()
+	encrypted := format.Encryption == encryptedWord
 	for _, name := range keyFiles {
 		text, err := os.ReadFile(filepath.Join(dir, name))
 		if errors.Is(err, fs.ErrNotExist) {

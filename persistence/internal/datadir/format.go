@@ -1,7 +1,9 @@
 package datadir
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -9,100 +11,109 @@ import (
 	"github.com/sluicehq/sluice/persistence/encryption"
 )
 
-// Format is the version in the file "format". A release refuses versions that it does not know.
-type Format int
+// CurrentFormat is the number that this program writes. It reads all from 1 up to it.
+const CurrentFormat = 9
 
+// The file "format" holds only a number, in a line that never changes its shape: a program takes any
+// other line for damage, and would offer to repair a store that it cannot read. The rest is in FormatStateFile.
 const (
-	plainFormat Format = 1 + iota
-	encryptedFormat
-	ExtendedFormat
-	extendedEncryptedFormat
-	PackedFormat
-	packedEncryptedFormat
-	DisksFormat
-	disksEncryptedFormat
-
-	NewestFormat = disksEncryptedFormat
+	formatFile = "format"
+	// FormatStateFile says whether the store is encrypted, and how far it is migrated.
+	FormatStateFile = "format.state"
 )
 
-func (f Format) Known() bool     { return f >= plainFormat && f <= NewestFormat }
-func (f Format) Encrypted() bool { return f.Known() && f%2 == 0 }
+// The words for encryption in FormatStateFile.
+const (
+	plainWord     = "plain"
+	encryptedWord = "encrypted"
+)
 
-// Plain is the format that differs from f at most by not being encrypted.
-func (f Format) Plain() Format {
-	if f.Encrypted() {
-		return f - 1
+// Format is what the two files say.
+type Format struct {
+	Number int
+	// Encryption is plainWord or encryptedWord. It is empty if FormatStateFile is missing or damaged.
+	// That loses nothing: the key files then decide, and the steps of the migration run again.
+	Encryption string
+	// Steps is how many steps of the migration are finished.
+	Steps int
+}
+
+// IsCurrent reports whether both files are intact and of CurrentFormat. Steps may remain.
+func (f Format) IsCurrent() bool { return f.Number == CurrentFormat && f.Encryption != "" }
+
+// numberLine has a checksum, which tells another number from a flipped bit.
+func (f Format) numberLine() string { return checksum.Line(fmt.Sprintf("sluice store %d", f.Number)) }
+
+func (f Format) stateLine() string {
+	return checksum.Line(fmt.Sprintf("sluice store %s steps %d", f.Encryption, f.Steps))
+}
+
+var errCorruptFormat = errors.New(`the "format" file is corrupt`)
+
+// readFormat fails with fs.ErrNotExist or errCorruptFormat if there is no number.
+func readFormat(dir string) (Format, error) {
+	text, err := os.ReadFile(filepath.Join(dir, formatFile))
+	if err != nil {
+		return Format{}, err
 	}
-	return f
-}
-
-// line is the content of the file. Its checksum tells another version from a flipped bit.
-func (f Format) line() string {
-	return checksum.Line(fmt.Sprintf("sluice store %d", f))
-}
-
-func parseFormat(text []byte) (f Format, ok bool) {
-	if _, err := fmt.Sscanf(string(text), "sluice store %d", &f); err != nil || string(text) != f.line() {
-		return 0, false
+	var f Format
+	if _, err := fmt.Sscanf(string(text), "sluice store %d", &f.Number); err != nil || string(text) != f.numberLine() {
+		return Format{}, fmt.Errorf("%w: %.40q", errCorruptFormat, text)
 	}
-	return f, true
-}
-
-// format is what the plain format is in this store.
-func (dd *Dir) format(plain Format) Format {
-	f := max(plain, plainFormat)
-	if dd.Cipher != nil {
-		f++
+	if f.Number != CurrentFormat {
+		return upgradeFormat(f.Number), nil
 	}
-	return f
+	text, _ = os.ReadFile(filepath.Join(dir, FormatStateFile)) // see Format.Encryption
+	if _, err := fmt.Sscanf(string(text), "sluice store %s steps %d", &f.Encryption, &f.Steps); err != nil || string(text) != f.stateLine() {
+		return Format{Number: f.Number}, nil
+	}
+	return f, nil
 }
 
-// CurrentFormat is the one in the file.
-func (dd *Dir) CurrentFormat() Format { return dd.format(Format(dd.plain.Load())) }
+// KnownFormat reports whether this program reads the format with that number.
+func KnownFormat(number int) bool { return number >= 1 && number <= CurrentFormat }
 
-// BackupFormat is CurrentFormat for a copy in which every segment is a file.
-func (dd *Dir) BackupFormat() Format { return min(dd.CurrentFormat(), dd.format(PackedFormat)) }
-
-// Has reports whether the store has at least this plain format.
-func (dd *Dir) Has(plain Format) bool { return Format(dd.plain.Load()) >= plain }
-
-func (dd *Dir) WriteFormat(plain Format) error {
-	return dd.writeFile("format", []byte(dd.format(plain).line()))
-}
-
-// CheckFormat reads the version; a new store gets it.
-func (dd *Dir) CheckFormat(exists bool) error {
-	text, err := os.ReadFile(filepath.Join(dd.Path, "format"))
-	f, ok := parseFormat(text)
-	switch {
-	case !exists && (os.IsNotExist(err) || f == plainFormat && dd.Cipher != nil):
-		// Until something is stored, a directory can still become an encrypted one.
-		return dd.WriteFormat(plainFormat)
-	case os.IsNotExist(err):
-		return dd.DoubtAll("the \"format\" file is missing")
+// CheckFormat sets dd.Format, and refuses a store that this program cannot read. It writes nothing.
+func (dd *Dir) CheckFormat(exists bool) (err error) {
+	dd.Format, err = readFormat(dd.Path)
+	switch missing := errors.Is(err, fs.ErrNotExist); {
+	case missing && !exists:
+		return nil
+	case missing:
+		return dd.DoubtAll(`the "format" file is missing`)
+	case errors.Is(err, errCorruptFormat):
+		return dd.DoubtAll(err.Error())
 	case err != nil:
 		return err
-	case !ok:
-		return dd.DoubtAll(fmt.Sprintf("the \"format\" file is corrupt: %.40q", text))
-	case f.Known() && f == dd.format(f.Plain()):
-		dd.plain.Store(int32(f.Plain()))
-		return nil
-	case f.Encrypted(): // its first start was interrupted
+	case !KnownFormat(dd.Format.Number):
+		return fmt.Errorf("the store has format %d, and this program reads 1 to %d: run the version that wrote it", dd.Format.Number, CurrentFormat)
+	case dd.Format.Encryption == encryptedWord && dd.Cipher == nil: // its first start ended before it wrote the keys
 		return encryption.KeyErrorf("the store is encrypted, and no key file is given: pass --encryption-key-file")
 	}
-	return fmt.Errorf("the store has format %d, and this program reads 1 to %d: run the version that wrote it", f, NewestFormat)
+	return nil
 }
 
-func (dd *Dir) UpgradeFormat(to Format) error {
-	dd.upgrading.Lock()
-	defer dd.upgrading.Unlock()
-	if dd.Has(to) {
-		return nil
+// WriteFormat durably gives the store CurrentFormat, with so many steps finished. The number
+// follows the state, so a kill between the two leaves the store what it was.
+func (dd *Dir) WriteFormat(steps int) error {
+	f := Format{Number: CurrentFormat, Encryption: plainWord, Steps: steps}
+	if dd.Cipher != nil {
+		f.Encryption = encryptedWord
 	}
-	if err := dd.WriteFormat(to); err != nil {
-		return fmt.Errorf("upgrade the store's format: %w", err)
+	if err := dd.replaceFile(FormatStateFile, dd.FormatStateTemp(steps), []byte(f.stateLine())); err != nil {
+		return err
 	}
-	dd.plain.Store(int32(to))
-	dd.Log.Info("store format upgraded: earlier releases no longer open this directory", "format", int(dd.format(to)))
+	if dd.Format.Number != f.Number {
+		if err := dd.writeFile(formatFile, []byte(f.numberLine())); err != nil {
+			return err
+		}
+	}
+	dd.Format = f
 	return nil
+}
+
+// FormatStateTemp is the temporary file through which a count of steps is written. Each count has
+// its own, so that a test can kill a process at any step by watching a path.
+func (dd *Dir) FormatStateTemp(steps int) string {
+	return filepath.Join(dd.Path, fmt.Sprintf("%s.%d.new", FormatStateFile, steps))
 }

@@ -69,10 +69,8 @@ func (dd *Dir) LastEnds() (all []Ended, err error) {
 			continue
 		}
 		var e Ended
-		if n, err := fmt.Sscanf(end, "%08x/%d %q", &e.GID, &e.Next, &e.Name); n < 2 {
+		if _, err := fmt.Sscanf(end, "%08x/%d %q", &e.GID, &e.Next, &e.Name); err != nil {
 			return nil, fmt.Errorf("sums: %q: %w", name, err)
-		} else if n == 2 { // earlier versions left out the name
-			e.Name = fmt.Sprintf("%08x", e.GID)
 		}
 		all = append(all, e)
 	}

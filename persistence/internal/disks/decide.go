@@ -179,37 +179,6 @@ func (d *decision) weighFiles(c *contents, r registry, whole map[uint32]bool) {
 	}
 }
 
-// weighUndated judges the disks on which an earlier release has recorded no transaction. A pack or a
-// generation that follows all those of its log may be the only sign that the main disk is older.
-func (d *decision) weighUndated(e evidence) {
-	for _, f := range e.found {
-		if f.dated || f.marker.Registry != e.registry.ID {
-			continue
-		}
-		newer := func(file Link) bool {
-			id := SegmentID{file.GID, file.Segment}
-			return file.Disk == f.marker.Number && e.contents.files[file.Disk][id] > 0 && e.contents.followsItsKind(id)
-		}
-		if slices.ContainsFunc(d.deadFiles, newer) {
-			d.refusal = append(d.refusal, olderMain(f.path))
-		}
-	}
-}
-
-// followsItsKind reports whether id is a pack or a generation of a live log that names neither it nor a later one.
-func (c *contents) followsItsKind(id SegmentID) bool {
-	log, live := c.Logs[id.GID]
-	if !live || id.Number < log.TailEnd {
-		return false
-	}
-	for other := range c.names {
-		if other.GID == id.GID && other.Number >= id.Number && other.isGeneration() == id.isGeneration() {
-			return false
-		}
-	}
-	return true
-}
-
 // weighLinks finds the links that lead nowhere, and that nothing needs. A copy in two passes leaves them.
 func (d *decision) weighLinks(c *contents, r registry, whole map[uint32]bool) {
 	for id, link := range c.names {

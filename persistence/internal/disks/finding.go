@@ -43,7 +43,7 @@ func readFinding(path string) finding {
 	if _, err := os.Stat(filepath.Join(path, "witness")); err == nil {
 		f.err = errors.New("it is the main directory of a store")
 	}
-	f.dated = readLine(filepath.Join(path, lockName), &f.sequence) == nil    // earlier releases record none
+	f.dated = readLine(filepath.Join(path, lockName), &f.sequence) == nil
 	if folder, err := os.Open(filepath.Join(path, dataFolder)); err == nil { // a probe reports the error
 		names, _ := folder.Readdirnames(1)
 		f.hasSegments = len(names) > 0

@@ -183,7 +183,7 @@ func createEmpty(path string) error {
 // link creates, as name, the link that leads from path to the segment's file on d.
 func (p *Placement) link(d *Disk, segment uint32, path, name string) error {
 	to, err := filepath.Rel(filepath.Dir(path), filepath.Join(d.pointer(), fileName(p.gid, segment)))
-	if err = errors.Join(err, p.set.UpgradeFormat()); err != nil {
+	if err != nil {
 		return err
 	}
 	return os.Symlink(to, name)

@@ -44,11 +44,8 @@ func (v *Salvage) Mend(lost []string, nameOf func(gid, segment uint32) string) e
 	return nil
 }
 
-// mendFiles rewrites the format, the markers and the list, where they were damaged.
+// mendFiles rewrites the markers and the list, where they were damaged.
 func (v *Salvage) mendFiles() (err error) {
-	if len(v.Links) > 0 {
-		err = v.set.UpgradeFormat()
-	}
 	for dir, m := range v.markers {
 		err = errors.Join(err, writeLine(filepath.Join(dir, markerName), m))
 	}

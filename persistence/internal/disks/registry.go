@@ -58,7 +58,7 @@ type marker struct {
 	Main     string `json:"main"`
 	Number   uint32 `json:"number"`
 	Stamp    string `json:"stamp"`
-	// Owner is Env.Owner of the main directory; "" from an earlier release.
+	// Owner is Env.Owner of the main directory; "" is unknown.
 	Owner string `json:"owner,omitempty"`
 }
 

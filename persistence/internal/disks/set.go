@@ -50,10 +50,9 @@ type Env struct {
 	Offline bool
 	Log     *slog.Logger
 
-	Stat          func(dir string) (size, free int64, err error)
-	Reserve       func(size int64) int64      // what stays free on a volume of that size
-	Before        func(op, path string) error // asks the injected faults
-	UpgradeFormat func() error                // before the first link
+	Stat    func(dir string) (size, free int64, err error)
+	Reserve func(size int64) int64      // what stays free on a volume of that size
+	Before  func(op, path string) error // asks the injected faults
 	// Owner names the main directory and its copies, also before it has a list of disks; "": unknown. It may be nil.
 	Owner func() string
 }

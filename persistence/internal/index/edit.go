@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 
 	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
-	"github.com/sluicehq/sluice/persistence/internal/datadir"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
 	"github.com/sluicehq/sluice/persistence/internal/logindex"
@@ -68,7 +67,6 @@ const (
 // Writer makes the index values of ascending batches, without writing to a segment.
 type Writer struct {
 	key  func(last record.Offset) []byte
-	Runs bool // the store's format allows them
 	Rows []logindex.Row
 	sets []layout.KV
 }
@@ -76,12 +74,12 @@ type Writer struct {
 // WriterAt writes beside the index key k.
 func (l *Log) WriterAt(k []byte) *Writer {
 	prefix := slices.Clip(slices.Clone(k[:len(k)-8]))
-	return &Writer{key: func(last record.Offset) []byte { return keys.AppendOffset(prefix, last) }, Runs: l.Dir.Has(datadir.PackedFormat)}
+	return &Writer{key: func(last record.Offset) []byte { return keys.AppendOffset(prefix, last) }}
 }
 
 // AnyWriter writes wherever each offset is looked for. The caller ends a run where the generation does.
 func (l *Log) AnyWriter() *Writer {
-	return &Writer{key: l.StoredKey, Runs: l.Dir.Has(datadir.PackedFormat)}
+	return &Writer{key: l.StoredKey}
 }
 
 // Add takes a batch with its payload, or with its place if inline is nil.
@@ -97,7 +95,7 @@ func (w *Writer) Add(e layout.Entry, inline []byte) {
 }
 
 func (w *Writer) endRun() {
-	if w.Runs && len(w.Rows) >= unpackedMin {
+	if len(w.Rows) >= unpackedMin {
 		r := logindex.Unpacked(w.Rows)
 		w.sets = append(w.sets, layout.KV{Key: w.key(r.Last), Value: r.Encode()})
 	} else {

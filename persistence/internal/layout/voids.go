@@ -23,8 +23,8 @@ const LostInRepair = "permanently lost; accepted in a repair"
 // SkippedByRepair is the Why of the void with which a repair ends a log.
 const SkippedByRepair = "skipped by a repair"
 
-// Lost reports that v once had records. The first release had its own text for that.
-func (v Void) Lost() bool { return v.Why == LostInRepair || v.Why == "given up in a repair" }
+// Lost reports that v once had records.
+func (v Void) Lost() bool { return v.Why == LostInRepair }
 
 // Past is the first offset from at on that lies in no void.
 func (v Voids) Past(at record.Offset) record.Offset {

@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
-	"github.com/sluicehq/sluice/persistence/internal/datadir"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
@@ -217,9 +216,6 @@ func (b *packBuffers) each(l *Log, fn func(e layout.Entry, payload []byte) error
 
 // writeRun makes the batches a durable run.
 func (b *packBuffers) writeRun(l *Log) (r logindex.Run, err error) {
-	if err := l.index.Dir.UpgradeFormat(datadir.PackedFormat); err != nil {
-		return r, err
-	}
 	segs := l.index.Packs
 	segs.SetLimits(l.index.Segs.Limits())
 	b.writer.Reset(segs)

@@ -73,7 +73,7 @@ func New(ctx context.Context, env Env) *Packer {
 	return p
 }
 
-// Start looks at every log once, which is also how a store of an earlier format is converted.
+// Start looks at every log once: Badger may hold any number of batches that were never packed.
 func (p *Packer) Start() {
 	if p.Dir.Offline {
 		return

@@ -96,8 +96,8 @@ func New(ctx context.Context, env Env) *Purger {
 	return &Purger{Env: env, ctx: ctx, done: make(chan struct{})}
 }
 
-// Start takes up the count of the last run. Without one, the store is from a
-// version that never purged, and may hold garbage if it has ever deleted.
+// Start takes up the count of the last run. Without one the garbage is unknown, and a store
+// that has ever deleted is purged once.
 func (p *Purger) Start(hasDeleted bool) {
 	p.measure()
 	v, _, err := p.KV.Get(keys.Garbage)

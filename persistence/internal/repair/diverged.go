@@ -24,7 +24,7 @@ func refuseDiverged(dd *datadir.Dir, found *disks.Salvage) error {
 			names[id.GID] = nameOnMain(dd, id.GID)
 		}
 		ours, theirs := names[id.GID], logNameIn(dd, path, id.Number)
-		if ours == "" || theirs == "" || ours == theirs || ours == fmt.Sprintf("%08x", id.GID) { // earlier releases noted no name
+		if ours == "" || theirs == "" || ours == theirs {
 			return nil
 		}
 		return fmt.Errorf("nothing was changed: the main directory has run on without the disk %s, and the two no longer fit together: %s is of the log %s, not %s. "+

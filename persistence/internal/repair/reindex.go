@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
-	"github.com/sluicehq/sluice/persistence/internal/datadir"
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
 	"github.com/sluicehq/sluice/persistence/internal/logindex"
@@ -75,7 +74,7 @@ func (x *reindexer) add(e layout.Entry, inline []byte) error {
 // folderFor is where the row of e belongs; nil if it stays in Badger.
 func (x *reindexer) folderFor(e layout.Entry) *segment.Log {
 	switch g := x.l.Generation(); {
-	case !x.l.Dir.Has(datadir.PackedFormat), logindex.Shared(e.At.Segment):
+	case logindex.Shared(e.At.Segment):
 		return nil
 	case g.Holds(e.Last):
 		return g.Segs

@@ -63,7 +63,7 @@ func (r *Restore) reencryptSegment(seg segmentID, at *disks.Placement, path stri
 		return err
 	}
 	moves := bufio.NewWriter(table)
-	err = r.log.ImportFrom(id, content, r.opt.Source, func(f *segment.Frame, was segment.Place) error {
+	err = r.log.Import(id, content, r.opt.Source, func(f *segment.Frame, was segment.Place) error {
 		_, err := moves.Write(appendMove(moves.AvailableBuffer(), was, f.At))
 		return err
 	})

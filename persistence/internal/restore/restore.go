@@ -36,8 +36,9 @@ import (
 // a full volume would crash the process.
 const restoreReserve = 64 << 20
 
-// storeFiles are the names that a store creates in its directory while it is restored.
-var storeFiles = []string{"badger", "segments", "aside", "format", "format.new", "id", "id.new", "witness", "sums", "sums.new", witness.NamesFile, space.BallastName, "lock",
+// storeFiles match the names that a store creates in its directory while it is restored.
+var storeFiles = []string{"badger", "segments", "aside", "format", "format.new", datadir.FormatStateFile, datadir.FormatStateFile + ".*.new",
+	"id", "id.new", "witness", "sums", "sums.new", witness.NamesFile, space.BallastName, "lock",
 	"keys", "keys.new", "keys.copy", "keys.copy.new", movesFolder, disks.Folder, datadir.RestoredFile, datadir.RestoredFile + ".new"}
 
 // Env has the settings of persistence.RestoreOptions, and the way to open the result.
@@ -84,10 +85,10 @@ func Begin(dir string, info backup.SnapshotInfo, o Env) (*Restore, error) {
 		return nil, err
 	}
 	switch id, err := hex.DecodeString(info.ID); {
-	case !datadir.Format(info.Format).Known():
-		return nil, fmt.Errorf("the backup holds store format %d, and this program reads 1 to %d: restore it with the version that wrote it", info.Format, datadir.NewestFormat)
-	case datadir.Format(info.Format).Encrypted() != (o.Source != nil):
-		return nil, encryption.KeyErrorf("the backup holds store format %d, which does not fit the data keys given for it", info.Format)
+	case !datadir.KnownFormat(info.Format):
+		return nil, fmt.Errorf("the backup holds store format %d, and this program reads 1 to %d: restore it with the version that wrote it", info.Format, datadir.CurrentFormat)
+	case info.Encrypted != (o.Source != nil):
+		return nil, encryption.KeyErrorf("the store in the backup does not fit the data keys given for it")
 	case err != nil || len(id) != 16:
 		return nil, fmt.Errorf("the backup has an invalid store id %.40q", info.ID)
 	case o.KeepOffsets && info.Clustered:
@@ -151,6 +152,14 @@ func (r *Restore) claim() error {
 	return err
 }
 
+// writes reports whether a restore may create the file or folder with this name in its directory.
+func (r *Restore) writes(name string) bool {
+	return slices.Contains(r.opt.Extra, name) || slices.ContainsFunc(storeFiles, func(pattern string) bool {
+		matches, _ := filepath.Match(pattern, name) // the patterns are valid
+		return matches
+	})
+}
+
 func (r *Restore) checkEmpty(resumed bool) error {
 	entries, err := os.ReadDir(r.dir.Path)
 	if err != nil {
@@ -158,7 +167,7 @@ func (r *Restore) checkEmpty(resumed bool) error {
 	}
 	for _, e := range entries {
 		name := e.Name()
-		leftover := resumed && (slices.Contains(storeFiles, name) || slices.Contains(r.opt.Extra, name))
+		leftover := resumed && r.writes(name)
 		if !leftover && name != datadir.RestoreMarker && name != "lock" && name != "lost+found" {
 			return fmt.Errorf("%s is not empty (it holds %q), and a restore never overwrites data: name a new or empty directory", r.dir.Path, name)
 		}
@@ -197,8 +206,15 @@ func (r *Restore) clear() error {
 	if err := r.dir.Disks.Unclaim(); err != nil {
 		return err
 	}
-	for _, name := range slices.Concat(storeFiles, r.opt.Extra) {
-		if err := os.RemoveAll(filepath.Join(r.dir.Path, name)); err != nil {
+	entries, err := os.ReadDir(r.dir.Path)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if !r.writes(e.Name()) {
+			continue
+		}
+		if err := os.RemoveAll(filepath.Join(r.dir.Path, e.Name())); err != nil {
 			return err
 		}
 	}
@@ -360,7 +376,7 @@ func (r *Restore) seal(next incarnation) error {
 	}
 	w := witness.Testimony{Sequence: next.sequence, High: r.info.High + next.offsetGap, NextGID: r.info.NextGID, Boot: r.dir.Boot}
 	return errors.Join(
-		r.dir.WriteFormat(max(datadir.Format(r.info.Format), r.dir.CurrentFormat()).Plain()),
+		r.dir.WriteFormat(0), // the data may be of any format, so Open migrates it
 		r.dir.WriteID(r.info.ID),
 		r.dir.MarkRestored(),
 		os.WriteFile(filepath.Join(r.dir.Path, "witness"), w.Encode(), 0o600), // Open rewrites and syncs it

@@ -232,7 +232,7 @@ type DiskStatus struct {
 	Free     int64 // bytes
 	ResumeAt int64 // free bytes from which a full store accepts records again
 	// Holds says which records the store has, and so what makes room: "topics",
-	// "channels", "both" or "none". Nodes of older versions leave it empty.
+	// "channels", "both" or "none".
 	Holds string
 }
 

@@ -38,7 +38,7 @@ func RecoverCluster(cmd *cobra.Command, form, dir string, lost []string, asIs, a
 	if err != nil {
 		return err
 	}
-	o.Offline = true
+	o.Offline, o.KeepFormat = true, !accept
 	store, err := persistence.Open(dir, o)
 	if err != nil {
 		return err

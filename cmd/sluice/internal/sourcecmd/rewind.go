@@ -42,7 +42,7 @@ func (s Stopped) Rewind(cmd *cobra.Command, form, source string, r rewind.Reques
 	if err != nil {
 		return err
 	}
-	store, err := s.open(cmd, dir)
+	store, err := s.open(cmd, dir, r.DryRun)
 	if err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func checkReachable(a *topologies.Agent, source string) error {
 	return nil
 }
 
-func (s Stopped) open(cmd *cobra.Command, dir string) (store *persistence.Store, err error) {
+func (s Stopped) open(cmd *cobra.Command, dir string, dryRun bool) (store *persistence.Store, err error) {
 	if err := persistence.CheckMainDirectory(dir); err != nil {
 		return nil, err
 	}
@@ -92,7 +92,8 @@ func (s Stopped) open(cmd *cobra.Command, dir string) (store *persistence.Store,
 		return nil, err
 	}
 	o := persistence.Options{
-		Offline: true, MinFree: s.Node.MinFree, Disks: s.Node.Disks, MainDiskLogs: broker.MainDiskLogs(), Log: cli.NewLogger(cmd.ErrOrStderr(), "warn"),
+		Offline: true, KeepFormat: dryRun, MinFree: s.Node.MinFree, Disks: s.Node.Disks, MainDiskLogs: broker.MainDiskLogs(),
+		Log: cli.NewLogger(cmd.ErrOrStderr(), "warn"),
 	}
 	if o.Keys, err = agent.StoreKeys(s.Node.EncryptionKeyFile, s.Agent); err != nil {
 		return nil, &cli.ExitError{Code: cli.ExitConfig, Err: err}
