@@ -17,14 +17,15 @@ type Identity struct {
 	// State names the state in one data directory.
 	State string `json:"state,omitempty"`
 	// NestedPaths is set for an hdfs sink in whose path a header's slashes make directories by
-	// default. A sink that began under a release which replaced them lacks it.
+	// default. It is decided when the sink first runs, and stored; see FlatPaths.
 	NestedPaths bool `json:"nestedPaths,omitempty"`
 	// Group is the consumer group of a kafka source or channel whose settings name none. It is empty
-	// for one that began in Flume's group: in a flume.conf, or under a release that knew no other.
+	// for one that began in Flume's group: it is decided once, and stored.
 	Group string `json:"group,omitempty"`
 }
 
-// FlatPaths reports whether a store has identified an hdfs sink as one from an earlier release.
+// FlatPaths reports whether a store has given an hdfs sink the flat layout, which the readers of its files
+// depend on: a slash in a header becomes "_", and Parquet files are not strict by default.
 func (i Identity) FlatPaths() bool { return i.State != "" && !i.NestedPaths }
 
 // IDOr returns the ID of something that is called name.
@@ -49,7 +50,7 @@ type Origin struct {
 
 // IDs are the Identity.IDs that a cluster has given out, by "agent/a1" or "agent/a1/source/r1".
 // Those that equal the name are left out. A sink with Identity.NestedPaths also has
-// "agent/a1/sink/k1/paths", and an Identity.Group is "agent/a1/source/r1/group", which older nodes and hosts ignore.
+// "agent/a1/sink/k1/paths", and an Identity.Group is "agent/a1/source/r1/group".
 type IDs map[string]string
 
 const (

@@ -29,7 +29,7 @@ var pausableSources = []string{"avro", "http", "journald", "kafka", "otlp", "seq
 type pause struct {
 	By    string    `json:"by"`
 	Since time.Time `json:"since"`
-	// ID is that of the component, which the pause follows through a rename. Older releases wrote none.
+	// ID is that of the component, which the pause follows through a rename. Empty means its name.
 	ID string `json:"id,omitempty"`
 }
 

@@ -167,7 +167,7 @@ func TestTheReleasedBinaryRefusesAnEncryptedStore(t *testing.T) {
 	m := plantedNode(t, dir, "--encryption-key-file", keys)
 	m.Kill()
 	for _, args := range [][]string{{"serve", "--data", m.Data, "--kafka", m.Kafka, "--http", m.HTTP}, {"repair", m.Data, "--accept-loss"}} {
-		if out, err := harness.Command(released, args...).CombinedOutput(); err == nil || !strings.Contains(string(out), "format 2") {
+		if out, err := harness.Command(released, args...).CombinedOutput(); err == nil || !strings.Contains(string(out), "format 9") {
 			t.Errorf("the released %s ends with %v, and does not name the format:\n%s", args[0], err, out)
 		}
 	}

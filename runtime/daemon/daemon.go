@@ -239,6 +239,7 @@ func (d *Daemon) configure() (err error) {
 		return err
 	}
 	d.settleIDZero()
+	d.keepFormerName()
 	d.keepDefaultID()
 	if err := checkDataDirectory(*c); err != nil {
 		return err

@@ -10,7 +10,6 @@ import (
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 	"github.com/sluicehq/sluice/runtime/internal/serverprops"
-	"github.com/sluicehq/sluice/runtime/node"
 )
 
 // exposures warns of each public listener without protection. Whoever declares one in the
@@ -58,16 +57,15 @@ func (d *Daemon) unreadVariables() []string {
 	return []string{"warning: the broker ignores " + strings.Join(names, ", ") + "; sluice serve --kafka-env reads them as Kafka's images do"}
 }
 
-// keepDefaultID keeps id 1 for a store of the releases that did not read Debezium's variables.
-func (d *Daemon) keepDefaultID() {
-	c, from := &d.o.Config, d.origin("broker-id")
-	if from != "BROKER_ID" && from != "NODE_ID" || c.BrokerID() == 1 || c.Cluster.On() || node.StandaloneID(c.Dir) != 1 {
-		return
-	}
-	d.out.warn("warning: %s has no effect: the data directory belongs to broker 1", from)
-	c.Kafka.Node = 1
-	if d.origin("node") == from {
-		c.Name = config.Default().Name
+// settleIDZero applies --broker-id 0.
+func (d *Daemon) settleIDZero() {
+	c := &d.o.Config
+	// The flag's 0 also means "from the name", which wins where a name is given that ends in a number.
+	from := d.origin("broker-id")
+	number, numbered := config.NumberOf(c.Name)
+	nameWins := numbered && number != brokerid.Zero && d.origin("node") != "default"
+	if c.Kafka.Node == 0 && from != "" && from != "default" && !nameWins {
+		c.Kafka.Node = brokerid.Zero
 	}
 }
 

@@ -44,7 +44,7 @@ func (e *wrongDirectory) Is(target error) bool { return target == admin.ErrBadCo
 func (o owner) check(c config.Node) error {
 	refuse := func(format string, args ...any) error { return &wrongDirectory{c.Dir, fmt.Sprintf(format, args...)} }
 	const otherwise = "or point --data at this node's own directory (an empty one for a new node)"
-	renamed := o.Name != "" && o.Name != c.Name && (o.Name != brokerid.FormerName || c.Name != brokerid.Name(brokerid.Zero))
+	renamed := o.Name != "" && !o.isCalled(c.Name)
 	renumbered := o.ID != 0 && o.ID != c.BrokerID()
 	bootstrap := c.Cluster.Founders()
 	switch {
@@ -66,14 +66,6 @@ func (o owner) check(c config.Node) error {
 			"and new nodes without --bootstrap; to join or create another cluster, point --data at an empty directory", c.Name)
 	}
 	return nil
-}
-
-// keepID leaves a standalone node its id 1 where its settings ask for 0: earlier releases gave
-// it to --broker-id 0.
-func (o owner) keepID(c *config.Node) {
-	if o.ID == 1 && c.BrokerID() == brokerid.Zero && !c.Cluster.On() {
-		c.Kafka.Node = 1
-	}
 }
 
 // flags are the command-line flags that start a node as the owner.
@@ -106,17 +98,11 @@ func (o owner) in(image *controller.Image) owner {
 
 // ownerIn finds the owner of a store in its own metadata, for a directory without an
 // owner file. The result is zero if the metadata does not tell.
-func ownerIn(image *controller.Image, storeID string, clustered bool, c config.Node) (o owner) {
+func ownerIn(image *controller.Image, storeID string, clustered bool, c config.Node) owner {
 	if !clustered && len(image.Brokers) == 1 && image.Brokers[0].Store == "" {
 		return owner{ID: image.Brokers[0].Node, Standalone: true} // a standalone node registers neither name nor store
 	}
-	for _, b := range image.Brokers {
-		// Earlier versions let one store register as several nodes: any of them will do.
-		if b.Store == storeID && o.ID != c.BrokerID() {
-			o = owner{Name: b.Name, ID: b.Node}
-		}
-	}
-	return o
+	return registeredOwner(image, storeID, c.BrokerID())
 }
 
 // openOwned opens the store in c.Dir unless the directory belongs to another node. A

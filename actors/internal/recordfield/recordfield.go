@@ -119,7 +119,7 @@ func field(scratch []byte, r *kgo.Record, name string) []byte {
 }
 
 // StoredMillis is the timestamp of r as stored positions and their checksums have it: in milliseconds,
-// and wrapped around outside the years 1678 to 2262, as da169a4f read it.
+// and wrapped around outside the years 1678 to 2262. Changing that would invalidate the stored ones.
 func StoredMillis(r *kgo.Record) int64 {
 	return time.Unix(0, r.Timestamp.UnixMilli()*int64(time.Millisecond)).UnixMilli()
 }

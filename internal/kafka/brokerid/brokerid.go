@@ -4,8 +4,8 @@
 // id 0 is node Zero in all of those, and every other broker's id is its node number. Numbers are
 // translated where they leave the cluster: in Kafka's protocol, the admin API and messages.
 //
-// Earlier releases showed Zero itself, and their clusters go on doing so. What programs read
-// therefore takes controller.Image.BrokerID, which knows the cluster; Of is for prose.
+// Whether a cluster shows 0 or Zero itself is stored with that broker's registration, and clients depend
+// on it. What programs read therefore takes controller.Image.BrokerID, which knows the cluster; Of is for prose.
 package brokerid
 
 import "strconv"
@@ -13,7 +13,7 @@ import "strconv"
 // Zero is the node number of the broker whose id is 0.
 const Zero int32 = 1_000_000
 
-// FormerName is what earlier releases called the node of a file with node.id=0.
+// FormerName is the default name of broker 0 in a cluster that shows Zero itself.
 const FormerName = "n1000000"
 
 // Node returns the node number of the broker with this id.

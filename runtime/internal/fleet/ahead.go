@@ -14,23 +14,13 @@ import (
 // which of two is newer: a disk snapshot numbers them again.
 type Origin struct {
 	Version int `json:"version"`
-	// These are zero if a host or node of an earlier release was involved.
+	// These are zero if they are unknown.
 	Cluster string `json:"cluster,omitempty"` // see Generation
 	AtMs    int64  `json:"at,omitempty"`
 }
 
 func (s *standing) originOf(d *controller.Deployment) Origin {
 	return Origin{d.Version, s.generation().Cluster, d.At}
-}
-
-// withOrigin completes a release that a node of an earlier release has stored.
-func (s *standing) withOrigin(topology string, r Release) Release {
-	for _, d := range s.image.History(topology) {
-		if r.Origin == (Origin{}) && d.Version == r.Version {
-			r.Origin = s.originOf(d)
-		}
-	}
-	return r
 }
 
 // LastGood is what a host has on its disk of a topology.

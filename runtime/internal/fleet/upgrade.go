@@ -55,3 +55,13 @@ func (c *coordinator) upgradeTokens(ctx context.Context, now time.Time) {
 		c.node.Log.Debug("cannot update join tokens; retrying", "err", err)
 	}
 }
+
+// withOrigin completes a release that a node of an earlier release has stored.
+func (s *standing) withOrigin(topology string, r Release) Release {
+	for _, d := range s.image.History(topology) {
+		if r.Origin == (Origin{}) && d.Version == r.Version {
+			r.Origin = s.originOf(d)
+		}
+	}
+	return r
+}

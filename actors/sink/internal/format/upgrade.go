@@ -12,7 +12,7 @@ import (
 
 // Releases up to da169a4f wrote neither nested paths nor strict files, and readers depend on what a lake has.
 // So a lake's layout is decided once, and stored: for a sink with tables by begin, and for any other with
-// its identity, as api.Internal.FlatPaths. serializer.lake overrides both.
+// its identity, as Env.Internal.FlatPaths. serializer.lake overrides both.
 
 // begin finds out whether an earlier release has written to the lake and, if a topic channel
 // can tell, with which schemas. The tables store the answer.
