@@ -2,7 +2,6 @@ package fleet
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
@@ -58,14 +57,5 @@ func (e *edit) commit(ctx context.Context) error {
 	return e.registry.alter(ctx, changes...)
 }
 
-var afterConflict = backoff.Policy{Min: 10 * time.Millisecond, Max: time.Second}
-
-// retryConflicts repeats a change that conflicted with a concurrent one.
-func retryConflicts(ctx context.Context, change func() error) error {
-	for attempt := 0; ; attempt++ {
-		err := change()
-		if !errors.Is(err, controller.ErrObjectChanged) || afterConflict.Wait(ctx, attempt) != nil {
-			return err
-		}
-	}
-}
+// afterConflict repeats a change that conflicted with a concurrent one.
+var afterConflict = backoff.Policy{Min: 10 * time.Millisecond, Max: time.Second}.Forever().On(controller.ErrObjectChanged)

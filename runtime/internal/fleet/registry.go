@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/cluster/inventory"
 	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/runtime/deploy"
@@ -74,7 +75,7 @@ func (r *Registry) alter(ctx context.Context, changes ...controller.ObjectChange
 
 // CreateToken returns a new token with its secret, which is not stored.
 func (r *Registry) CreateToken(ctx context.Context, q JoinTokenRequest, author string) (t JoinToken, err error) {
-	err = retryConflicts(ctx, func() (err error) {
+	err = backoff.Retry(ctx, afterConflict, func() (err error) {
 		t, err = r.createToken(ctx, q, author)
 		return err
 	})
@@ -130,12 +131,12 @@ func (r *Registry) Tokens() []JoinToken {
 
 // ExpireToken lets no further host join with a token.
 func (r *Registry) ExpireToken(ctx context.Context, id string) error {
-	return retryConflicts(ctx, func() error { return r.endToken(ctx, id, tokenExpired) })
+	return backoff.Retry(ctx, afterConflict, func() error { return r.endToken(ctx, id, tokenExpired) })
 }
 
 // RevokeToken also cuts off the hosts that have joined with it.
 func (r *Registry) RevokeToken(ctx context.Context, id string) error {
-	return retryConflicts(ctx, func() error { return r.endToken(ctx, id, tokenRevoked) })
+	return backoff.Retry(ctx, afterConflict, func() error { return r.endToken(ctx, id, tokenRevoked) })
 }
 
 func (r *Registry) endToken(ctx context.Context, id, state string) error {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 const (
@@ -61,7 +62,7 @@ func (r *Registry) wasRemoved(image *controller.Image, l login) bool {
 func (r *Registry) Remove(ctx context.Context, host string) error { return r.removeAll(ctx, host) }
 
 func (r *Registry) removeAll(ctx context.Context, hosts ...string) error {
-	return retryConflicts(ctx, func() error { return r.remove(ctx, hosts) })
+	return backoff.Retry(ctx, afterConflict, func() error { return r.remove(ctx, hosts) })
 }
 
 func (r *Registry) remove(ctx context.Context, hosts []string) error {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 const (
@@ -80,7 +81,7 @@ func (h *FleetHost) markStopped() {
 
 // storeFinalReport serves a host that exits once it has the answer.
 func (g *gateway) storeFinalReport(ctx context.Context, s *session) error {
-	err := retryConflicts(ctx, func() error { return g.updateFinalReports(ctx, []*session{s}, true) })
+	err := backoff.Retry(ctx, afterConflict, func() error { return g.updateFinalReports(ctx, []*session{s}, true) })
 	if err == nil && !s.finalStored.Load() {
 		return errors.New("the report is not stored: the host has just been removed, or has reconnected")
 	}

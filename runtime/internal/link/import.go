@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/link/cluster"
@@ -36,7 +37,7 @@ func importStep(ctx context.Context, s *call, q linkapi.LinkRequest) (r linkapi.
 	case isNew:
 		return r, notFound(q.Name)
 	case step.Batches != nil:
-		return r, cluster.Retry(ctx, cluster.RequestTimeout, func() error { return sendToLeader(ctx, s.Session, step.Batches) })
+		return r, backoff.Retry(ctx, cluster.Poll.For(cluster.RequestTimeout), func() error { return sendToLeader(ctx, s.Session, step.Batches) })
 	case !step.Finish:
 		return r, importOffsets(ctx, s.Turn, step.Offsets)
 	}
@@ -132,7 +133,7 @@ func importOffsets(ctx context.Context, s *syncer.Turn, list []linkapi.ImportedO
 	if err := s.Connect(); err != nil {
 		return err
 	}
-	err := cluster.Retry(ctx, cluster.RequestTimeout, func() error { return syncer.CopyCommits(ctx, s, groups) })
+	err := backoff.Retry(ctx, cluster.Poll.For(cluster.RequestTimeout), func() error { return syncer.CopyCommits(ctx, s, groups) })
 	for name, g := range groups {
 		if g.Refused {
 			s.Fail("", fmt.Errorf("group %s has members here; stop them, and run the import again", name))

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/internal/health"
 	"github.com/sluicehq/sluice/internal/kafka/brokerid"
@@ -49,7 +50,7 @@ func (s *Service) Status(ctx context.Context, name string) (status linkapi.LinkS
 		return status, notFound(name)
 	}
 	var last syncer.Report
-	unknown := cluster.Retry(ctx, firstPassWait, func() error {
+	unknown := backoff.Retry(ctx, cluster.Poll.For(firstPassWait), func() error {
 		if last = s.stateOf(name).sync.Report(); !last.Passed && l.From != "" && view.Fenced(l) == nil {
 			return errors.New("the source is not checked yet, since the controller has just started or moved")
 		}

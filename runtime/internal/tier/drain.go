@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/coordinated"
 	"github.com/sluicehq/sluice/runtime/internal/tier/catalog"
@@ -89,7 +90,7 @@ func (s *Service) checkController(ctx context.Context) {
 	soon, cancel := context.WithTimeout(ctx, retry.StuckMax)
 	defer cancel()
 	defer context.AfterFunc(connected, cancel)()
-	err := retry.Persist(soon, retry.StuckMax, func() error { return s.cluster.Controller().CatchUp(soon) })
+	err := backoff.Retry(soon, retry.For(retry.StuckMax), func() error { return s.cluster.Controller().CatchUp(soon) })
 	s.stop.noController = err != nil
 }
 
@@ -133,7 +134,7 @@ func (s *Service) askForPoint(ctx context.Context) error {
 	}
 	for {
 		asked, began := s.cluster.View().Controller, time.Now()
-		err := retry.Persist(ctx, retry.StuckMax, attempt)
+		err := backoff.Retry(ctx, retry.For(retry.StuckMax), attempt)
 		again := s.cluster.View().Controller != asked || time.Since(began) >= peer.WorkTimeout
 		if err == nil || ctx.Err() != nil || errors.Is(err, controller.ErrNoController) || !again {
 			return err
@@ -208,7 +209,7 @@ func (s *Service) UploadBacklog(ctx context.Context) {
 // checkStore sets or clears the stop's failure. If ctx ends first, the earlier result stands.
 func (s *Service) checkStore(ctx context.Context) {
 	began, probe := time.Now(), s.probe()
-	_ = retry.Persist(ctx, min(retry.StuckMax, s.stop.timeout), func() error {
+	_ = backoff.Retry(ctx, retry.For(min(retry.StuckMax, s.stop.timeout)), func() error {
 		asked := time.Now()
 		switch err := s.store.Silence.Await(ctx, s.stop.timeout, probe); {
 		case err == nil, errors.Is(err, retry.ErrPaused), s.store.Silence.WrittenSince(began):

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/runtime/internal/scrub"
@@ -120,7 +121,7 @@ func (s *Service) submit(ctx context.Context, c peer.Command) (peer.Outcome, err
 		return peer.Outcome{}, s.running()
 	}
 	// A node is ready a moment before this service runs.
-	if err := retry.Persist(ctx, peer.LeadersWait, s.running); err != nil {
+	if err := backoff.Retry(ctx, retry.For(peer.LeadersWait), s.running); err != nil {
 		return peer.Outcome{}, err
 	}
 	return s.driver.Submit(ctx, c)

@@ -2,7 +2,6 @@ package edge
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -163,11 +162,7 @@ func (c *conn) callInTurn(ctx context.Context, op fleet.Op, p fleet.Partition, d
 		return err
 	}
 	defer c.slots.Release()
-	for attempt := 0; ; attempt++ {
-		if err := c.call(ctx, op, p, data, result); !errors.Is(err, errBusy) || attempt == busyAttempts || whileBusy.Wait(ctx, attempt) != nil {
-			return err
-		}
-	}
+	return backoff.Retry(ctx, whileBusy.Times(busyAttempts).On(errBusy), func() error { return c.call(ctx, op, p, data, result) })
 }
 
 // Registry reads the cluster's built-in schema registry, with the ACLs of the host's principal.

@@ -24,6 +24,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/internal/kafka/kafkatag"
@@ -311,7 +312,7 @@ func listOffsets(which Bound, ids []partition.ID, send func(kmsg.Request) []kgo.
 
 // ListAll is List for an operation, which has no next pass. It waits for elections, up to StepTimeout.
 func (c *Cluster) ListAll(ctx context.Context, which Bound, ids []partition.ID) (found Offsets, err error) {
-	_ = Retry(ctx, StepTimeout, func() error {
+	_ = backoff.Retry(ctx, Poll.For(StepTimeout), func() error {
 		if found, err = c.List(ctx, which, ids); !IsTransient(err) {
 			return nil
 		}

@@ -73,7 +73,7 @@ func (s Side) Read(id partition.ID, from, end int64, isolation int8) *Reader {
 // Next returns nil at the end, and after an error, which is then in err.
 func (r *Reader) Next(ctx context.Context) *kgo.Record {
 	for len(r.records) == 0 && r.at.Offset < r.end && r.Err == nil {
-		_ = Retry(ctx, RequestTimeout, func() error {
+		_ = backoff.Retry(ctx, Poll.For(RequestTimeout), func() error {
 			r.Err = r.fill(ctx)
 			if !IsTransient(r.Err) {
 				return nil

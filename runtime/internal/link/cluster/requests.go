@@ -45,14 +45,8 @@ func AskAnyBroker(ctx context.Context, ask func(context.Context) error) error {
 	return ask(ctx)
 }
 
-// Retry calls try until it succeeds or limit has passed, and returns its last error.
-func Retry(ctx context.Context, limit time.Duration, try func() error) error {
-	for began := time.Now(); ; backoff.Sleep(ctx, PollEvery) {
-		if err := try(); err == nil || ctx.Err() != nil || time.Since(began) > limit {
-			return err
-		}
-	}
-}
+// Poll retries every PollEvery.
+var Poll = backoff.Every(PollEvery)
 
 // Concurrently returns fn's error for each of list.
 func Concurrently[T any](list []T, fn func(T) error) []error {

@@ -82,7 +82,7 @@ func Drain(ctx context.Context, s *session.Session, state *State, mirrors []mirr
 // check finds how far each partition is copied, so that a topic is refused before any of it is written.
 func (d *backDrain) check(ctx context.Context) {
 	var starts cluster.Offsets // they come first, as the continuous copy and retention may both go on
-	err := cluster.Retry(ctx, d.patience, func() (err error) {
+	err := backoff.Retry(ctx, cluster.Poll.For(d.patience), func() (err error) {
 		starts, err = d.s.Local.ListAll(ctx, cluster.LogStart, mirror.PartitionsOf(d.mirrors...))
 		return err
 	})
@@ -119,7 +119,7 @@ func (d *backDrain) repeat(ctx context.Context, step func(context.Context) (more
 	}
 	left, moved := int64(-1), time.Now()
 	for len(d.mirrors) > 0 {
-		if err := cluster.Retry(ctx, d.patience, func() error { return d.refresh(ctx) }); err != nil {
+		if err := backoff.Retry(ctx, cluster.Poll.For(d.patience), func() error { return d.refresh(ctx) }); err != nil {
 			d.drop(func(mirror.Topic) error { return err })
 			return
 		}
@@ -183,7 +183,7 @@ func (d *backDrain) failure(m mirror.Topic) error {
 func (d *backDrain) finishGroups(ctx context.Context) *groupsBack {
 	d.s.Progress("copying the group offsets back")
 	var last *groupsBack
-	_ = cluster.Retry(ctx, session.CutoverWait, func() error {
+	_ = backoff.Retry(ctx, cluster.Poll.For(session.CutoverWait), func() error {
 		last = d.translateGroups(ctx, d.mirrors, &d.request)
 		last.commit(ctx)
 		for _, err := range last.failed {

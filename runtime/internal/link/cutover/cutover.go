@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/cluster/inventory"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/internal/topic/topiccopy"
@@ -69,7 +70,7 @@ func Run(ctx context.Context, s *syncer.Turn, patterns []string, failover bool) 
 	if err != nil {
 		return r, err
 	}
-	err = cluster.Retry(ctx, session.CutoverWait, func() error {
+	err = backoff.Retry(ctx, cluster.Poll.For(session.CutoverWait), func() error {
 		unfinished := func(m mirror.Topic) bool { return s.View().Mirrors[m.Topic].State != linkapi.Promoted }
 		// An earlier cut-over that is stuck holds up no other topics.
 		if err := Advance(ctx, s); err != nil && (len(patterns) == 0 || slices.ContainsFunc(mirrors, unfinished)) {

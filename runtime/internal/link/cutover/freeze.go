@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/runtime/internal/link/cluster"
 	"github.com/sluicehq/sluice/runtime/internal/link/mirror"
@@ -57,7 +58,7 @@ func unfreeze(ctx context.Context, s *session.Session, mirrors []mirror.Topic) e
 	if err := changeMirrors(ctx, s, mirrors, unfrozen); err != nil || len(mirrors) == 0 {
 		return err
 	}
-	return cluster.Retry(ctx, session.CutoverWait, func() error {
+	return backoff.Retry(ctx, cluster.Poll.For(session.CutoverWait), func() error {
 		writable, _ := s.AskLeaders(ctx, session.PeerRequest{Link: s.Link.Name, Step: linkapi.Promoted})
 		return session.AllReported(writable, mirrors...)
 	})
@@ -93,7 +94,7 @@ func Freeze(ctx context.Context, s *session.Session, mirrors []mirror.Topic) (ma
 
 // AwaitFrozen also aborts the open transactions of the topics in seal.
 func AwaitFrozen(ctx context.Context, s *session.Session, mirrors []mirror.Topic, seal []string) (reports map[partition.ID]session.ReplicaReport, err error) {
-	err = cluster.Retry(ctx, session.CutoverWait, func() error {
+	err = backoff.Retry(ctx, cluster.Poll.For(session.CutoverWait), func() error {
 		reports, _ = s.AskLeaders(ctx, session.PeerRequest{Link: s.Link.Name, Step: linkapi.Frozen, Seal: seal})
 		return session.AllReported(reports, mirrors...)
 	})

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/cluster/inventory"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
@@ -155,7 +156,7 @@ func takeOver(ctx context.Context, s *session.Session) error {
 		if err := s.Connect(); s.Local == nil { // the source is not needed
 			return err
 		}
-		err := cluster.Retry(ctx, cluster.StepTimeout, func() error { return coordinated.Register(ctx, s.Local.Client, t.transactionalIDs) })
+		err := backoff.Retry(ctx, cluster.Poll.For(cluster.StepTimeout), func() error { return coordinated.Register(ctx, s.Local.Client, t.transactionalIDs) })
 		if err != nil {
 			s.Note("not all transactional ids are registered, which their producers do again: %s", err)
 		}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/runtime/internal/coordinated"
@@ -150,7 +151,7 @@ func InvalidateCommits(ctx context.Context, s *session.Session, mirrors []mirror
 	defer cancel()
 	err := s.Connect()
 	if s.Local != nil { // the source is not needed
-		err = cluster.Retry(ctx, reachTimeout, func() error { return txnmove.Invalidate(ctx, s.Local.Client, mirror.Names(mirrors)) })
+		err = backoff.Retry(ctx, cluster.Poll.For(reachTimeout), func() error { return txnmove.Invalidate(ctx, s.Local.Client, mirror.Names(mirrors)) })
 	}
 	if err != nil {
 		s.Note("if a promotion has copied transactional ids, a repeated commit may succeed although its records are lost: %s", err)
@@ -180,7 +181,7 @@ func PlanTransactions(ctx context.Context, s *session.Session, mirrors []mirror.
 func surveyTransactions(ctx context.Context, s *session.Session, mirrors []mirror.Topic, here txnmove.Copy) (plan txnmove.Plan) {
 	var source *txnmove.Source
 	var err error
-	_ = cluster.Retry(ctx, cluster.StepTimeout, func() error {
+	_ = backoff.Retry(ctx, cluster.Poll.For(cluster.StepTimeout), func() error {
 		source, err = txnmove.Read(ctx, s.Source.Client, mirror.Names(mirrors))
 		if errors.Is(err, coordinated.ErrTooManyIDs) || !cluster.IsTransient(cluster.UnlessUnsupported(err)) {
 			return nil

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/cluster/inventory"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/internal/cluster/ownership"
@@ -151,7 +152,7 @@ func (f *failback) yieldItems(ctx context.Context) error {
 func (f *failback) dropOwnOffsets(ctx context.Context) error {
 	s := f.s
 	var ours, theirs map[string]*cluster.Group
-	err := cluster.Retry(ctx, session.CutoverWait, func() (err error) {
+	err := backoff.Retry(ctx, cluster.Poll.For(session.CutoverWait), func() (err error) {
 		ours, err = session.ReadGroups(ctx, s.Session, s.Local, s.Mirrors(linkapi.Mirroring))
 		theirs = cluster.EmptyGroups(ours)
 		return cmp.Or(err, finding.AtSource("read group offsets", cluster.FetchCommits(ctx, s.Source, theirs)))

@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/cluster/inventory"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
@@ -67,7 +68,7 @@ func beginRehearsal(ctx context.Context, s *syncer.Turn) error {
 // It does not need the source. It waits for test consumers to leave their groups, unless it may evict them.
 func undoRehearsal(ctx context.Context, s *syncer.Turn, evict bool) ([]mirror.Topic, map[partition.ID]session.ReplicaReport, error) {
 	s.Progress("discarding what the rehearsal has changed; its consumers must have stopped")
-	if err := cluster.Retry(ctx, session.CutoverWait, func() error { return cutover.Advance(ctx, s) }); err != nil {
+	if err := backoff.Retry(ctx, cluster.Poll.For(session.CutoverWait), func() error { return cutover.Advance(ctx, s) }); err != nil {
 		return nil, nil, err
 	}
 	reports, err := cutover.Freeze(ctx, s.Session, slices.DeleteFunc(s.Mirrors(), func(m mirror.Topic) bool { return !m.Rehearsal }))
@@ -222,7 +223,7 @@ func readSavepoint(ctx context.Context, s *session.Session) (p savepoint, err er
 	}
 	var groups []coordinated.Group
 	var listed kadm.ListedGroups
-	err = cluster.Retry(ctx, session.CutoverWait, func() (err error) {
+	err = backoff.Retry(ctx, cluster.Poll.For(session.CutoverWait), func() (err error) {
 		if groups, err = coordinated.Groups(ctx, s.Local.Client); err == nil {
 			listed, err = s.Local.Groups(ctx)
 		}
@@ -270,7 +271,7 @@ func restoreSavepoint(ctx context.Context, s *session.Session, evict bool) error
 	if err := saved.restoreTopics(ctx, s); err != nil {
 		return err
 	}
-	return cluster.Retry(ctx, membersWait, func() error {
+	return backoff.Retry(ctx, cluster.Poll.For(membersWait), func() error {
 		now, err := readSavepoint(ctx, s)
 		if err != nil {
 			return err

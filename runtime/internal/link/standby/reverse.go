@@ -130,7 +130,7 @@ func (f *failback) findTaken(topics map[string]cluster.Topic) {
 func (f *failback) begin(ctx context.Context) error {
 	s := f.s
 	if s.Link.State != linkapi.Reversing {
-		if err := cluster.Retry(ctx, session.CutoverWait, func() error { return commitsDone(ctx, s.Local) }); err != nil {
+		if err := backoff.Retry(ctx, cluster.Poll.For(session.CutoverWait), func() error { return commitsDone(ctx, s.Local) }); err != nil {
 			return err
 		}
 	}
@@ -250,7 +250,7 @@ func (f *failback) awaitTopics(ctx context.Context) error {
 	s.Progress("creating the missing topics; a tiered one waits a minute for its earlier copy to be purged")
 	problems := len(s.Problems)
 	var err error
-	_ = cluster.Retry(ctx, purgeWait, func() error { // a problem says why a topic is still missing
+	_ = backoff.Retry(ctx, cluster.Poll.For(purgeWait), func() error { // a problem says why a topic is still missing
 		s.Problems = s.Problems[:problems]
 		err = f.copyTopics(ctx)
 		if slices.ContainsFunc(f.recopied, func(topic string) bool { return s.View().Mirrors[topic].State == "" }) {

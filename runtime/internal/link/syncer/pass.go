@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/runtime/internal/consistent"
@@ -203,7 +204,7 @@ func (p *Pass) guard(ctx context.Context) error {
 	}
 	followed := p.FollowedSource()
 	d := mirror.DoubtAbout(followed, p.Export)
-	uncompared := cluster.Retry(ctx, time.Until(p.next.since.Add(compareWait)), func() error {
+	uncompared := backoff.Retry(ctx, cluster.Poll.For(time.Until(p.next.since.Add(compareWait))), func() error {
 		p.AskCopy(ctx)
 		return p.next.uncompared(p.Copied)
 	})

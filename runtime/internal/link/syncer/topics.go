@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/cluster/inventory"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/internal/topic/topiccopy"
@@ -214,7 +215,7 @@ func withoutLeftovers(ctx context.Context, s *session.Session, mirrors []mirror.
 	if len(reused) == 0 {
 		return mirrors
 	}
-	err := cluster.Retry(ctx, session.ReportTimeout, func() error {
+	err := backoff.Retry(ctx, cluster.Poll.For(session.ReportTimeout), func() error {
 		_, err := s.AskLeaders(ctx, session.PeerRequest{Link: s.Link.Name, Deleted: reused})
 		if err == nil && s.Local != nil && mirror.CanRollBack(s.Link) {
 			// A coordinator drops a deleted topic's offsets at its next request, unless the id is back

@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/internal/encoding/checksum"
 	"github.com/sluicehq/sluice/internal/text/plural"
@@ -117,7 +118,7 @@ func awaitPoint(ctx context.Context, s *session.Session, at time.Time) error {
 		s.Note("the link is %s, so only records are compared", s.Link.State)
 		return nil
 	}
-	return cluster.Retry(ctx, 2*cluster.StepTimeout, func() error {
+	return backoff.Retry(ctx, cluster.Poll.For(2*cluster.StepTimeout), func() error {
 		hurry(ctx, s)
 		age := time.Since(at)
 		last, err := askCoordinator(ctx, s)
@@ -150,7 +151,7 @@ func askCoordinator(ctx context.Context, s *session.Session) (*session.SyncSumma
 
 // awaitCopy gives a running link a moment to reach ends.
 func awaitCopy(ctx context.Context, s *session.Session, ends cluster.Offsets) {
-	_ = cluster.Retry(ctx, cluster.StepTimeout, func() error { // the comparison reports what is still missing
+	_ = backoff.Retry(ctx, cluster.Poll.For(cluster.StepTimeout), func() error { // the comparison reports what is still missing
 		reports, _ := s.AskLeaders(ctx, session.PeerRequest{Link: s.Link.Name})
 		for id, end := range ends {
 			r, led := reports[id]

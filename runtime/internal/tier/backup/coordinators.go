@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/kafka/txnimport"
 	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence/encryption"
@@ -26,7 +27,7 @@ func (e *Env) readCoordinators(ctx context.Context, how effort, found *sample, p
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	return retry.Persist(ctx, retry.StuckMax, func() error {
+	return backoff.Retry(ctx, retry.For(retry.StuckMax), func() error {
 		client, err := e.Client()
 		if err != nil {
 			return err

@@ -117,7 +117,7 @@ func (g *Guard) Admit(ctx context.Context, waits func(why *string)) error {
 		d.setGenuine()
 		return nil
 	case v.Branched() && (v.State.Published || v.UsesStore() && len(v.State.Replaces) > 0):
-		return retry.Persist(ctx, time.Minute, func() error {
+		return backoff.Retry(ctx, retry.For(time.Minute), func() error {
 			return g.Cluster.Controller().SetFence(ctx, Fence(lineage.Restoring, "the cluster is catching up with the tier after its %s; sluice restore --from-tier shows the result", v.Lineage.Current().Cause))
 		})
 	}
@@ -125,7 +125,7 @@ func (g *Guard) Admit(ctx context.Context, waits func(why *string)) error {
 		return nil
 	}
 	// Its topologies would write to the lakes of an original that may be running.
-	return retry.Persist(ctx, admitMax, func() error {
+	return backoff.Retry(ctx, retry.For(admitMax), func() error {
 		mayDecide := d.mayDecide(ctx)
 		switch {
 		case g.Genuine() || g.Cluster.View().Paused():

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/cluster/ownership"
 	"github.com/sluicehq/sluice/internal/tierstore"
@@ -31,7 +32,7 @@ func (g *Guard) CheckPrimaryGone(ctx context.Context, l lineage.Lineage) error {
 	var alive tierstore.IncarnationID
 	err := g.Silence.Await(ctx, admitTimeout, func(ctx context.Context) error {
 		var all []catalog.Cluster
-		err := retry.Persist(ctx, admitSilence, func() (err error) {
+		err := backoff.Retry(ctx, retry.For(admitSilence), func() (err error) {
 			all, err = g.Catalogs.Clusters(ctx)
 			return err
 		})

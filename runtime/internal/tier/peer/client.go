@@ -57,7 +57,7 @@ func (c *Client) AskAll(ctx context.Context, limit time.Duration, q Request) (re
 
 // AwaitAll repeats AskAll until every node answers, or wait is over.
 func (c *Client) AwaitAll(ctx context.Context, wait, limit time.Duration, q Request) error {
-	return retry.Persist(ctx, wait, func() error {
+	return backoff.Retry(ctx, retry.For(wait), func() error {
 		_, err := c.AskAll(ctx, limit, q)
 		return err
 	})

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/kafka/brokerid"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
@@ -30,7 +31,7 @@ func (d *Driver) Submit(ctx context.Context, c peer.Command) (result peer.Outcom
 	defer d.relayed.Store(nil)
 	c.ID = rand.Text()
 	for !result.Done {
-		err := retry.Persist(ctx, controllerWait, func() (err error) {
+		err := backoff.Retry(ctx, retry.For(controllerWait), func() (err error) {
 			if result, err = d.poll(ctx, c); err != nil {
 				result.Progress.Step = "waiting for the controller: " + err.Error()
 			}

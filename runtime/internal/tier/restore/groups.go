@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/kafka/txnimport"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/coordinated"
@@ -36,7 +37,7 @@ func (r *groupRestorer) rewindGroups(ctx context.Context) error {
 		return err
 	}
 	defer client.Close()
-	return retry.Persist(ctx, stallMax, func() error { return coordinated.Rewind(ctx, client, ends) })
+	return backoff.Retry(ctx, retry.For(stallMax), func() error { return coordinated.Rewind(ctx, client, ends) })
 }
 
 func (r *groupRestorer) restoreGroups(ctx context.Context) error {
@@ -51,7 +52,7 @@ func (r *groupRestorer) restoreGroups(ctx context.Context) error {
 	groups := r.plan.groups()
 	failures := make([]error, len(groups))
 	_ = task.Each(groups, parallelRequests, func(i int, g coordinated.Group) error {
-		_ = retry.Persist(ctx, stallMax, func() error {
+		_ = backoff.Retry(ctx, retry.For(stallMax), func() error {
 			failures[i] = commit(ctx, client, g, overwrite)
 			if !r.plan.Whole && coordinated.HasMembers(failures[i]) { // no fence makes them leave
 				return nil
@@ -72,14 +73,14 @@ func (r *groupRestorer) restoreGroups(ctx context.Context) error {
 		}
 	}
 	if overwrite && r.plan.Same && r.plan.source.Backup {
-		if err := retry.Persist(ctx, stallMax, func() error { return r.deleteGroups(ctx, client) }); err != nil {
+		if err := backoff.Retry(ctx, retry.For(stallMax), func() error { return r.deleteGroups(ctx, client) }); err != nil {
 			return err
 		}
 	}
 	if !r.plan.NewerPoint {
 		return ctx.Err()
 	}
-	return retry.Persist(ctx, stallMax, func() error { return r.restoreTransactionalIDs(ctx, client) })
+	return backoff.Retry(ctx, retry.For(stallMax), func() error { return r.restoreTransactionalIDs(ctx, client) })
 }
 
 func (r *groupRestorer) restoreTransactionalIDs(ctx context.Context, client *kgo.Client) error {

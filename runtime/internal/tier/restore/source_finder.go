@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/cluster/inventory"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/cluster/ownership"
@@ -154,7 +155,7 @@ func mayHaveRecords(ctx context.Context, endsOf logEnds, t *controller.Topic) bo
 		ids = append(ids, partition.ID{Topic: t.Name, Index: int32(i)})
 	}
 	var ends []record.Offset
-	err := retry.Persist(ctx, retry.StuckMax, func() error {
+	err := backoff.Retry(ctx, retry.For(retry.StuckMax), func() error {
 		if ends = endsOf(ctx, ids); slices.Contains(ends, -1) { // a client may just have created it
 			return partition.ErrNotLeader
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/cluster/inventory"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/task"
@@ -194,7 +195,7 @@ func (sv *surveyor) comparePartitions(ctx context.Context) error {
 	}
 	sv.progress.show("comparing the cluster with the tier", len(waiting))
 	var answered []*partitionPlan
-	_ = retry.Persist(ctx, peer.LeadersWait, func() error { // those that stay without a leader are reported
+	_ = backoff.Retry(ctx, retry.For(peer.LeadersWait), func() error { // those that stay without a leader are reported
 		var q peer.Request
 		for at, p := range waiting {
 			q.Comparisons = append(q.Comparisons, peer.Comparison{Place: at, Last: p.newest().Last, Reached: p.reached, Lowered: p.lowered})

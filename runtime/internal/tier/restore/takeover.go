@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/cluster/ownership"
 	"github.com/sluicehq/sluice/internal/tierstore"
@@ -102,7 +103,7 @@ func (o takeOver) own(ctx context.Context, v *metadata.View, replaced family) er
 		return err
 	}
 	// The publisher may be writing it too.
-	return retry.Persist(ctx, retry.StuckMax, func() error { return o.Catalogs.PutOrigin(ctx, o.Cluster.View().Claim()) })
+	return backoff.Retry(ctx, retry.For(retry.StuckMax), func() error { return o.Catalogs.PutOrigin(ctx, o.Cluster.View().Claim()) })
 }
 
 // abandonStore is the take-over of a store that has lost the cluster's files.
@@ -206,7 +207,7 @@ func (o takeOver) describeLogs(ctx context.Context, v *metadata.View) map[peer.P
 		}
 	}
 	logs := map[peer.Place]peer.Compared{}
-	_ = retry.Persist(ctx, electionWait, func() error { // appendDropped names the others
+	_ = backoff.Retry(ctx, retry.For(electionWait), func() error { // appendDropped names the others
 		reports, _ := o.Peers.AskAll(ctx, peer.WorkTimeout, q)
 		for _, node := range reports {
 			for _, c := range node.Compared {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/cluster/inventory"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/internal/tierstore"
@@ -225,7 +226,7 @@ func (r *topicRestorer) releaseTopics(ctx context.Context) error {
 
 // createInPlace creates t in the place of any other topic of its name, which clients may create at any time.
 func (r *topicRestorer) createInPlace(ctx context.Context, t *topicPlan) (err error) {
-	_ = retry.Persist(ctx, peer.LeadersWait, func() error {
+	_ = backoff.Retry(ctx, retry.For(peer.LeadersWait), func() error {
 		if here, exists := r.cluster.View().Topic(t.Name); exists && here.ID != t.ID {
 			if err = r.deleteExisting(ctx, here); err != nil {
 				return nil

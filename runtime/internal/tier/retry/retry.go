@@ -76,12 +76,7 @@ func (r *Step) Reset() {
 	r.Work.Done()
 }
 
-// Persist calls attempt until it succeeds, or has failed for so long.
-func Persist(ctx context.Context, limit time.Duration, attempt func() error) error {
-	for n, began := 0, time.Now(); ; n++ {
-		err := attempt()
-		if err == nil || time.Since(began) >= limit || (backoff.Policy{Min: PollMin, Max: time.Second}).Wait(ctx, n) != nil {
-			return err
-		}
-	}
+// For is the rule that repeats an attempt until it has failed for so long.
+func For(limit time.Duration) backoff.Rule {
+	return backoff.Policy{Min: PollMin, Max: time.Second}.For(limit)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/runtime/internal/tier/catalog"
@@ -211,7 +212,7 @@ func (u *Uploader) uploadDeleted(ctx context.Context, v *metadata.View, l delete
 
 // AwaitDeletedLogs lets a node that stops upload them. What is left stays on its disk for the next start.
 func (u *Uploader) AwaitDeletedLogs(ctx context.Context) error {
-	return retry.Persist(ctx, 2*replicasWait, func() error {
+	return backoff.Retry(ctx, retry.For(2*replicasWait), func() error {
 		if len(u.DeletedLogs().List()) > 0 {
 			return errors.New("a deleted topic is not uploaded")
 		}

@@ -104,11 +104,7 @@ var lockRetry = backoff.Policy{Min: time.Millisecond, Max: 20 * time.Millisecond
 func awaitLock(ctx context.Context, dir *os.File) {
 	ctx, cancel := context.WithTimeout(ctx, lockWait)
 	defer cancel()
-	for try := 0; errors.Is(lockFile(dir), errLocked); try++ {
-		if lockRetry.Wait(ctx, try) != nil {
-			return
-		}
-	}
+	_ = backoff.Retry(ctx, lockRetry.Forever().On(errLocked), func() error { return lockFile(dir) })
 }
 
 // checkpointFS is a checkpoint.FS whose root is the lake's directory, so that no link leads out of it.

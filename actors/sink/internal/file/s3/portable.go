@@ -9,6 +9,7 @@ import (
 	"os"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/client/s3"
 )
 
@@ -116,12 +117,10 @@ func (w sealer) Seal(rec *file.Record) (err error) {
 		return stagingError(err)
 	}
 	u := &upload{rec: *rec, sent: func(int64) {}}
-	for try := range sealTries {
-		err = uploader{client: b.client, log: b.Log}.uploadParts(ctx, u, objectKey(*rec), io.NewSectionReader(w, 0, rec.Length))
-		if err == nil || try == sealTries-1 || errors.Is(err, s3.ErrNoUpload) || retry.Wait(ctx, try) != nil {
-			break
-		}
-	}
+	uploadExists := func(err error) bool { return !errors.Is(err, s3.ErrNoUpload) }
+	err = backoff.Retry(ctx, retry.Times(sealTries-1).If(uploadExists), func() error {
+		return uploader{client: b.client, log: b.Log}.uploadParts(ctx, u, objectKey(*rec), io.NewSectionReader(w, 0, rec.Length))
+	})
 	if err != nil {
 		return err
 	}
