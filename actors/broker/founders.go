@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/actors/supervise"
@@ -103,6 +105,9 @@ func (r *Registrar) join(ctx context.Context) ([]int32, error) {
 		}
 		if err == nil {
 			return r.joined(joined)
+		}
+		if errors.Is(err, kerr.UnsupportedVersion) {
+			return nil, err
 		}
 		if ctx.Err() == nil {
 			r.env.Log.Warn("cannot join the cluster; retrying", "err", err, "retry_in", joinPause)

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/supervise"
@@ -38,13 +40,14 @@ type Registrar struct {
 	// begun; 0: not known yet. Only placement uses it.
 	lives record.Offset
 
-	mu        sync.Mutex
-	endpoints Endpoints
-	version   int       // of what is to be told
-	known     int       // of what has been told
-	since     int       // what was told before counts for nothing
-	old       time.Time // see outdatedAt
-	told      task.Broadcast
+	mu          sync.Mutex
+	endpoints   Endpoints
+	version     int       // of what is to be told
+	known       int       // of what has been told
+	since       int       // what was told before counts for nothing
+	old         time.Time // see outdatedAt
+	unsupported error     // why the cluster does not take this release; no retry changes that
+	told        task.Broadcast
 }
 
 // broker is this node as the metadata has it.
@@ -103,6 +106,12 @@ func (r *Registrar) keepRegistered(in *supervise.Run) {
 		if control := r.catalog.Controller(); err == nil {
 			_, err = control.PutItems(ctx, r.branch.dueFloors(control.Image()))
 		}
+		if errors.Is(err, kerr.UnsupportedVersion) {
+			r.mu.Lock()
+			r.unsupported = err
+			r.mu.Unlock()
+			r.told.Wake()
+		}
 		if err != nil {
 			r.env.Log.Debug("broker registration failed; retrying", "err", err, "retry_in", registerBackoff.Delay(failures))
 			if !warned && r.forsaken() {
@@ -118,7 +127,7 @@ func (r *Registrar) keepRegistered(in *supervise.Run) {
 			r.env.Log.Warn("cannot record that the restore is complete; the next start may begin a generation", "err", err)
 		}
 		r.mu.Lock()
-		r.known = version
+		r.known, r.unsupported = version, nil
 		r.mu.Unlock()
 		r.announceRegistered()
 	}
@@ -169,17 +178,18 @@ func (r *Registrar) outdatedAt() time.Time {
 	return r.old
 }
 
-// AwaitCluster returns when the cluster knows of this node, in this run of it.
-func (r *Registrar) AwaitCluster(ctx context.Context) error {
+// AwaitCluster returns when the cluster knows of this node, in this run of it, or refuses its release.
+func (r *Registrar) AwaitCluster(ctx context.Context) (refusal error) {
 	want, _ := r.pending()
 	if err := r.told.Until(ctx, func() bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		return r.known >= want
+		refusal = r.unsupported
+		return r.known >= want || refusal != nil
 	}); err != nil {
 		return fmt.Errorf("this node is not registered with the controller yet: %w", err)
 	}
-	return nil
+	return refusal
 }
 
 // RegisterListeners tells the cluster how clients reach this node (see controller.Broker), and

@@ -19,7 +19,7 @@ func (m *machine) registerBroker(q RegisterBroker, in Input) []Result {
 		m.stage(change{Features: SupportedFeatures()})
 		m.raiseVersion(q.Release)
 	}
-	if err := m.now().CheckRelease(q.Broker.Node, q.Release); err != nil {
+	if err := checkRelease(m.now(), q.Broker.Node, q.Release); err != nil {
 		return []Result{{Err: err}}
 	}
 	if m.settings.Branch != nil {
@@ -55,7 +55,7 @@ func (m *machine) register(b Broker, in Input) (stale bool, err error) {
 		m.endDrain(b.Node)
 	}
 	if !again && m.now().Drained(b.Node) {
-		m.setDrain(b.Node, orderFor(was)) // an earlier release has stored no incarnation
+		m.setDrain(b.Node, orderFor(was)) // the process that has just ended is the last that was drained
 	}
 	b.State = m.now().stateWhenUp(b)
 	if !known || b != was {

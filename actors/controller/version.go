@@ -45,8 +45,8 @@ func (l *liveness) lowestRelease(image *Image, self int32) release.Number {
 	return lowest
 }
 
-// CheckRelease returns a *Refusal if a node of release n is below the cluster version.
-func (i *Image) CheckRelease(node int32, n release.Number) error {
+// checkRelease returns a *Refusal if a node of release n is below the cluster version.
+func checkRelease(i *Image, node int32, n release.Number) error {
 	if n = n.OrPrevious(); n < i.Version() {
 		return refuse(kerr.UnsupportedVersion, "node %d runs release %d, but the cluster version is %d and cannot be lowered: start the node with release %[3]d or later",
 			brokerid.Of(node), n, i.Version())

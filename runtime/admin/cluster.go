@@ -37,6 +37,8 @@ type ClusterStatus struct {
 	Headless string `json:"headless,omitempty"`
 	// Failed names an actor of the answering node's broker that is no longer restarted.
 	Failed string `json:"failed,omitempty"`
+	// ClusterVersion is the release that all nodes have reached. It rises by itself, and never falls.
+	ClusterVersion int `json:"clusterVersion,omitempty"`
 	// Epoch is how far the node that answers has read the metadata.
 	Epoch int64         `json:"epoch"`
 	Nodes []ClusterNode `json:"nodes"` // by number
@@ -178,6 +180,8 @@ type ClusterNode struct {
 	Kafka  string `json:"kafka"` // HOST:PORT as clients reach it
 	Rack   string `json:"rack,omitempty"`
 	State  string `json:"state"` // alive, draining, fenced, gone
+	// Release is the number of the release that it ran when the node which answers last heard it; 0: never.
+	Release int `json:"release,omitempty"`
 	// Reached says that the node which answers hears of it.
 	Reached  bool `json:"reached"`
 	Leaving  bool `json:"leaving,omitempty"` // it is to be removed

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/release"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
@@ -248,4 +249,19 @@ func (m *membership) removedButRunning() (list []peerhttp.Member) {
 		}
 	}
 	return list
+}
+
+// releaseOf is the release that a node ran when this one last heard it; 0 if it never has.
+func (m *membership) releaseOf(node int32) release.Number {
+	if node == m.env.Config.BrokerID() {
+		return release.Current
+	}
+	if m.meeting != nil {
+		for _, p := range m.meeting.transport.Peers() {
+			if p.Node == node {
+				return p.Release
+			}
+		}
+	}
+	return 0
 }

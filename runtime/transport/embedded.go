@@ -1,12 +1,9 @@
 package transport
 
 import (
-	"cmp"
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -21,7 +18,6 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
 
-	"github.com/sluicehq/sluice/internal/text/textfile"
 	"github.com/sluicehq/sluice/runtime/transport/internal/direct"
 )
 
@@ -224,34 +220,6 @@ func routePassword(key string) string {
 	h := hmac.New(sha256.New, []byte(strings.TrimSpace(key)))
 	h.Write([]byte("sluice route"))
 	return hex.EncodeToString(h.Sum(nil))
-}
-
-const pemMax = 16 << 20 // bytes
-
-// MutualTLS reads what a node needs to prove itself to other nodes and to have
-// them prove themselves: its certificate and key, and the authority that both
-// sides are to be certified by, as PEM files. The certificate has to name the
-// hosts or addresses by which routes find the node.
-func MutualTLS(certificate, key, authority string) (*tls.Config, error) {
-	certificatePEM, certificateErr := textfile.Read(certificate, pemMax)
-	keyPEM, keyErr := textfile.Read(key, pemMax)
-	pair, err := tls.X509KeyPair(certificatePEM, keyPEM)
-	err = cmp.Or(certificateErr, keyErr, err)
-	if err != nil {
-		return nil, fmt.Errorf("certificate %s with key %s: %w", certificate, key, err)
-	}
-	pem, err := textfile.Read(authority, pemMax)
-	if err != nil {
-		return nil, fmt.Errorf("certificate authority: %w", err)
-	}
-	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("certificate authority %s: no certificate in it", authority)
-	}
-	return &tls.Config{
-		Certificates: []tls.Certificate{pair}, RootCAs: pool, ClientCAs: pool,
-		ClientAuth: tls.RequireAndVerifyClientCert, MinVersion: tls.VersionTLS13,
-	}, nil
 }
 
 // redacted leaves passwords and tokens out of a list of URLs.

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
+	"strconv"
 
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/internal/release"
 )
 
 // version is that of the frames this node sends; it understands all up to it.
@@ -169,9 +171,8 @@ func (j *joint) add(b []byte) (payload []byte, ok bool) {
 type greeting struct {
 	name, cluster string
 	leaving       bool
-	outOfBand     bool   // it takes out-of-band frames, which older releases refuse as malformed
-	lines         string // where older releases offer a second port for records; unused
-	store         string // the id of its data directory
+	release       release.Number // as decimal text; 0 if the text is no number
+	store         string         // the id of its data directory
 	hears         []heard
 	said, code    []byte // as read: all of it, and the proof behind it; see Transport.code
 }
@@ -184,10 +185,10 @@ type heard struct {
 	lanes         uint8 // on which frames have come; outcast: it is refused
 }
 
-// The states in a hello. Older releases take any but stateLeaving for a running node.
+// The states in a hello. Any but stateLeaving is that of a running node.
 const (
-	stateLeaving   = 1
-	stateOutOfBand = 2
+	stateLeaving = 1
+	stateRunning = 2
 )
 
 // What heard.lanes says to a process that is refused.
@@ -202,16 +203,13 @@ const (
 )
 
 func (g *greeting) append(b []byte) []byte {
-	for _, s := range []string{g.name, g.cluster, g.lines, g.store} {
+	for _, s := range []string{g.name, g.cluster, strconv.Itoa(int(g.release)), g.store} {
 		s = s[:min(len(s), nameMax)]
 		b = append(append(b, byte(len(s))), s...)
 	}
-	state := byte(0)
-	switch {
-	case g.leaving:
+	state := byte(stateRunning)
+	if g.leaving {
 		state = stateLeaving
-	case g.outOfBand:
-		state = stateOutOfBand
 	}
 	b = append(b, state)
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(g.hears)))
@@ -235,11 +233,15 @@ func readGreeting(b []byte) (g greeting, err error) {
 		s, b = string(b[1:1+int(b[0])]), b[1+int(b[0]):]
 		return s
 	}
-	g.name, g.cluster, g.lines, g.store = text(), text(), text(), text()
+	var number string
+	g.name, g.cluster, number, g.store = text(), text(), text(), text()
 	if err != nil || len(b) < 3 {
 		return g, errMalformed
 	}
-	g.leaving, g.outOfBand = b[0] == stateLeaving, b[0] == stateOutOfBand
+	if n, err := strconv.ParseUint(number, 10, 16); err == nil {
+		g.release = release.Number(n)
+	}
+	g.leaving = b[0] == stateLeaving
 	n := int(binary.LittleEndian.Uint16(b[1:]))
 	b = b[3:]
 	const each = 21

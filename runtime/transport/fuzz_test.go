@@ -11,6 +11,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/internal/release"
 )
 
 // Frames come from whoever holds the key; what they say must not end a node,
@@ -33,7 +34,7 @@ func FuzzNATSEnvelope(f *testing.F) {
 	known := func() *peer { // node 2 in a session, whatever was said before
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		p := t.meet(2, 9, "n2", "")
+		p := t.meet(2, 9, "n2", "", release.Current)
 		p.theirs.Store(77)
 		p.last.Store(t.now())
 		return p

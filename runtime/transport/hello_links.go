@@ -2,8 +2,8 @@ package transport
 
 import "github.com/sluicehq/sluice/runtime/transport/internal/paths"
 
-// A hello lists its sender's links among the nodes that it hears, under ids that no node has, so
-// that older releases skip them. Id 0 says that they are listed. A node that is heard has a link
+// A hello lists its sender's links among the nodes that it hears, under ids that no node has.
+// Id 0 says that they are listed. A node that is heard has a link
 // that relays, unless an entry with its id negated gives the lanes on which it is received.
 
 // appendLinks adds those entries to the nodes that are heard.
@@ -26,22 +26,18 @@ func appendLinks(hears []heard, links []paths.Link) []heard {
 }
 
 // readLinks is the reverse of appendLinks.
-func readLinks(hears []heard) (links []paths.Link, listed bool) {
+func readLinks(hears []heard) (links []paths.Link) {
 	excepted := map[int32]bool{}
 	for _, h := range hears {
-		listed = listed || h.node == 0
 		if h.node < 0 {
 			excepted[-h.node] = true
 			links = append(links, paths.Link{Node: -h.node, Receives: paths.Lanes(h.lanes)})
 		}
-	}
-	if !listed {
-		return nil, false
 	}
 	for _, h := range hears {
 		if h.node > 0 && h.lanes <= lanesOpen && !excepted[h.node] {
 			links = append(links, paths.Link{Node: h.node, Receives: paths.All, Relays: true})
 		}
 	}
-	return links, true
+	return links
 }

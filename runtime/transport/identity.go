@@ -71,8 +71,8 @@ func (t *Transport) twin(r trailer, g greeting) {
 
 func (h heard) connected() bool { return h.lanes == lanesOpen && h.echo != 0 }
 
-// listening reports whether a copy still keeps silent. Peers of older releases take any
-// newer process at its first hello.
+// listening reports whether a copy still keeps silent. Its hellos would get it taken for the
+// newer process of its node.
 func (t *Transport) listening() bool {
 	return t.o.Copy && (time.Since(t.started) < silence || t.twins.present())
 }

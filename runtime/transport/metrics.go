@@ -23,10 +23,11 @@ const (
 	UnknownMessage               // no message with this number, or not readable as such
 	SameNumber                   // of a second process with the number of a node that runs
 	GivenUp                      // of a node with the data directory that it had when it was given up
+	WrongRelease                 // of a node whose release cannot work with this one
 	reasons
 )
 
-var reasonNames = [reasons]string{"other cluster", "wrong key", "old incarnation", "newer format", "malformed", "unknown message", "same number", "given up"}
+var reasonNames = [reasons]string{"other cluster", "wrong key", "old incarnation", "newer format", "malformed", "unknown message", "same number", "given up", "wrong release"}
 
 func (r Reason) String() string { return reasonNames[r] }
 

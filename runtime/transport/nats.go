@@ -49,8 +49,8 @@ type NATS struct {
 	// password instead.
 	URL, NKey, Credentials string
 
-	// TLS is how this node's server proves itself to others and they to it (see
-	// MutualTLS), or how URL is spoken to.
+	// TLS is how this node's server proves itself to others and they to it,
+	// or how URL is spoken to.
 	TLS *tls.Config
 	// Recheck says why the certificates of an open connection to another node are no longer
 	// trusted, which closes it. It is asked every second, and may be nil.

@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/pem"
 	"math/big"
 	"net"
 	"os"
@@ -120,17 +119,11 @@ func TestRoutesWithMutualTLS(t *testing.T) {
 // them as a node does.
 func newAuthority(t *testing.T) *tls.Config {
 	t.Helper()
-	dir := t.TempDir()
 	check := func(err error) {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
 		}
-	}
-	file := func(name, kind string, der []byte) string {
-		path := filepath.Join(dir, name)
-		check(os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600))
-		return path
 	}
 	caPublic, caKey, err := ed25519.GenerateKey(nil)
 	check(err)
@@ -149,11 +142,14 @@ func newAuthority(t *testing.T) *tls.Config {
 	}
 	leafDER, err := x509.CreateCertificate(nil, leaf, ca, public, caKey)
 	check(err)
-	keyDER, err := x509.MarshalPKCS8PrivateKey(key)
+	pool := x509.NewCertPool()
+	authority, err := x509.ParseCertificate(caDER)
 	check(err)
-	config, err := transport.MutualTLS(file("node.pem", "CERTIFICATE", leafDER), file("key.pem", "PRIVATE KEY", keyDER), file("ca.pem", "CERTIFICATE", caDER))
-	check(err)
-	return config
+	pool.AddCert(authority)
+	return &tls.Config{
+		Certificates: []tls.Certificate{{Certificate: [][]byte{leafDER}, PrivateKey: key}}, RootCAs: pool, ClientCAs: pool,
+		ClientAuth: tls.RequireAndVerifyClientCert, MinVersion: tls.VersionTLS13,
+	}
 }
 
 func TestAnNKeyOpensServersOfOthers(t *testing.T) {

@@ -30,7 +30,7 @@ type outOfBandPeer struct {
 // OutOfBand returns the channel that no Filter acts on.
 func (t *Transport) OutOfBand() *OutOfBand { return &t.outOfBand }
 
-// Peers are the other nodes that have this channel, by number. Up means that their hellos reach this node,
+// Peers are the other nodes, by number. Up means that their hellos reach this node,
 // whether or not the Filter then drops them.
 func (o *OutOfBand) Peers() []Peer {
 	o.mu.Lock()
@@ -72,7 +72,7 @@ func (o *OutOfBand) code(r trailer, payload []byte) []byte {
 func (o *OutOfBand) observe(r trailer, payload []byte) {
 	t := o.t
 	g, err := readGreeting(payload)
-	if err != nil || !g.outOfBand || r.from == t.o.Node || !hmac.Equal(t.code(r, g.said), g.code) {
+	if err != nil || g.leaving || checkRelease(g) != nil || r.from == t.o.Node || !hmac.Equal(t.code(r, g.said), g.code) {
 		return
 	}
 	if own := *t.clusterID.Load(); own != "" && g.cluster != "" && own != g.cluster || t.o.GivenUp != nil && t.o.GivenUp(r.from, g.store) {

@@ -10,6 +10,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/internal/encoding/wirebuf"
+	"github.com/sluicehq/sluice/internal/release"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/transport/internal/direct"
 )
@@ -26,6 +27,7 @@ type peer struct {
 	node        int32
 	name        string
 	store       string // the id of its data directory
+	release     release.Number
 	incarnation uint64
 	session     uint32
 	address     string // of its PIDs
@@ -111,7 +113,7 @@ func (p *peer) heard(t *Transport) bool {
 }
 
 func (p *peer) peer(up bool) Peer {
-	return Peer{Node: p.node, Name: p.name, Incarnation: p.incarnation, Up: up}
+	return Peer{Node: p.node, Name: p.name, Incarnation: p.incarnation, Release: p.release, Up: up}
 }
 
 // buffers are for what is copied by the carrier.

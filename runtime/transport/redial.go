@@ -47,16 +47,14 @@ type redialer struct {
 	dialed    []string         // configured beside NATS.Routes, sorted
 }
 
-// announcement is what a node publishes every second, on a subject that older releases
-// do not subscribe to.
+// announcement is what a node publishes every second, on a subject of its own.
 type announcement struct {
 	Server string `json:"server"` // NATS's id of it
 	Host   string `json:"host"`   // "" if it listens on all addresses
 	Port   string `json:"port"`
-	// Direct says that it takes direct connections whose sender speaks first. Earlier releases
-	// wait for a greeting, so they must not see it; they announce Greets, and take either kind.
+	// Direct says that it takes direct connections whose sender speaks first.
 	Direct bool `json:"directFirst,omitempty"`
-	Greets bool `json:"direct,omitempty"`
+	previousAnnouncement
 	// Controller is its endpoint for Kafka's admin clients, if it serves them.
 	Controller string `json:"controller,omitempty"`
 	// Peers are the addresses of the nodes that it is connected to. They introduce two nodes

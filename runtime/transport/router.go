@@ -62,8 +62,7 @@ func (r *router) step() {
 
 // hear takes the links in a hello, and reports whether there is a path to its sender.
 func (r *router) hear(from trailer, g greeting) bool {
-	links, listed := readLinks(g.hears)
-	if r.table.Hear(paths.Heartbeat{Node: from.from, Incarnation: from.incarnation, Legacy: !listed, Links: links}) {
+	if r.table.Hear(paths.Heartbeat{Node: from.from, Incarnation: from.incarnation, Links: readLinks(g.hears)}) {
 		r.t.hasten()
 	}
 	return r.hop(from.from) != 0

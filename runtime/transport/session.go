@@ -2,6 +2,7 @@ package transport
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/internal/kafka/brokerid"
+	"github.com/sluicehq/sluice/internal/release"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/transport/internal/paths"
 )
@@ -98,7 +100,7 @@ func (t *Transport) greet(leaving bool) {
 	if t.closed || t.listening() {
 		return
 	}
-	g := greeting{name: t.o.Name, cluster: *t.clusterID.Load(), leaving: leaving, outOfBand: true, store: t.o.Store}
+	g := greeting{name: t.o.Name, cluster: *t.clusterID.Load(), leaving: leaving, release: release.Current, store: t.o.Store}
 	for _, p := range *t.peers.Load() {
 		if p.last.Load() != 0 {
 			g.hears = append(g.hears, heard{p.node, p.incarnation, p.session, p.theirs.Load(), uint8(p.open.Load())})
@@ -150,6 +152,10 @@ func (t *Transport) hello(r trailer, b []byte) {
 		t.twin(r, g)
 		return
 	}
+	if err := checkRelease(g); err != nil {
+		t.refuse(WrongRelease, r.from, "name", g.name, "err", fmt.Errorf("node %s cannot be in this cluster: %w", g.name, err))
+		return
+	}
 	givenUp := t.o.GivenUp != nil && t.o.GivenUp(r.from, g.store)
 	superseded := t.o.Registered != nil && r.incarnation < t.o.Registered(r.from)
 	t.mu.Lock()
@@ -177,7 +183,7 @@ func (t *Transport) hello(r trailer, b []byte) {
 	}
 	switch {
 	case p == nil:
-		p = t.meet(r.from, r.incarnation, g.name, g.store)
+		p = t.meet(r.from, r.incarnation, g.name, g.store, g.release.OrPrevious())
 	case r.incarnation < p.incarnation && p.last.Load() != 0:
 		t.refuse(OldIncarnation, r.from, "name", g.name, "incarnation", r.incarnation, "newer", p.incarnation)
 		return
@@ -188,7 +194,7 @@ func (t *Transport) hello(r trailer, b []byte) {
 		return
 	case r.incarnation != p.incarnation:
 		t.lose(p, "peer restarted")
-		p = t.meet(r.from, r.incarnation, g.name, g.store)
+		p = t.meet(r.from, r.incarnation, g.name, g.store, g.release.OrPrevious())
 	case r.position <= p.hello:
 		return // overtaken, or twice
 	}
@@ -249,9 +255,9 @@ func (t *Transport) agree(p *peer, h heard) {
 }
 
 // meet begins a session with a node; under mu.
-func (t *Transport) meet(node int32, incarnation uint64, name, store string) *peer {
+func (t *Transport) meet(node int32, incarnation uint64, name, store string, runs release.Number) *peer {
 	p := &peer{
-		node: node, name: name, store: store, incarnation: incarnation, session: t.session.Add(1), address: address(node), tally: t.tallyOf(node),
+		node: node, name: name, store: store, release: runs, incarnation: incarnation, session: t.session.Add(1), address: address(node), tally: t.tallyOf(node),
 		watched: map[pair]*actor.PID{}, watches: map[pair]*actor.PID{}, asked: map[string]int{},
 	}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
@@ -263,7 +269,7 @@ func (t *Transport) meet(node int32, incarnation uint64, name, store string) *pe
 
 // lose ends the session with a node, and begins the next one; under mu.
 func (t *Transport) lose(p *peer, why string) {
-	t.meet(p.node, p.incarnation, p.name, p.store).hello = p.hello
+	t.meet(p.node, p.incarnation, p.name, p.store, p.release).hello = p.hello
 	up := p.up.Swap(false)
 	p.cancel()
 	p.last.Store(0)

@@ -34,6 +34,7 @@ import (
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/internal/encoding/wirebuf"
 	"github.com/sluicehq/sluice/internal/kafka/brokerid"
+	"github.com/sluicehq/sluice/internal/release"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/transport/internal/paths"
@@ -86,6 +87,7 @@ type Peer struct {
 	Node        int32
 	Name        string
 	Incarnation uint64
+	Release     release.Number // as its hello says
 	Up          bool
 }
 

@@ -186,7 +186,7 @@ func (c *codecs) open(b []byte) (envelope, any, error) {
 	}
 	m := c.byNumber[e.number]
 	if m == nil {
-		return e, nil, fmt.Errorf("unknown message number %d; the peer may run a newer version", e.number)
+		return e, nil, fmt.Errorf("unknown message number %d; finish the rolling upgrade", e.number)
 	}
 	msg, err := m.read(e.body, e.pointer)
 	if err != nil {

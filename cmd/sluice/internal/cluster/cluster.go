@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -35,11 +36,18 @@ func Write(w io.Writer, s admin.ClusterStatus) error {
 		if n.Number == s.Controller {
 			controller = n.Name
 		}
-		rows = append(rows, []string{n.Name, fmt.Sprint(n.Number), state, cli.OrDash(n.Kafka), cli.OrDash(n.Rack), fmt.Sprint(n.Leaders), fmt.Sprint(n.Replicas), fmt.Sprint(n.Agents)})
+		runs := "-"
+		if n.Release > 0 {
+			runs = fmt.Sprint(n.Release)
+		}
+		rows = append(rows, []string{n.Name, fmt.Sprint(n.Number), state, cli.OrDash(n.Kafka), cli.OrDash(n.Rack), fmt.Sprint(n.Leaders), fmt.Sprint(n.Replicas), fmt.Sprint(n.Agents), runs})
 	}
 	_, _ = fmt.Fprintf(w, "cluster %s   controller %s   %s, %s   reported by %s\n\n", s.ID, controller, plural.Count(s.Topics, "topic"), plural.Count(s.Partitions, "partition"), s.Asked)
-	if err := cli.Table(w, "NODE NUMBER STATE KAFKA RACK LEADERS REPLICAS AGENTS", rows); err != nil {
+	if err := cli.Table(w, "NODE NUMBER STATE KAFKA RACK LEADERS REPLICAS AGENTS RELEASE", rows); err != nil {
 		return err
+	}
+	if s.ClusterVersion > 0 {
+		_, _ = fmt.Fprintf(w, "\n%s\n", versionText(s))
 	}
 	if len(s.Moves) > 0 {
 		_, _ = fmt.Fprintf(w, "\n%s being reassigned:\n", plural.Count(len(s.Moves), "partition"))
@@ -59,6 +67,28 @@ func Write(w io.Writer, s admin.ClusterStatus) error {
 		_, _ = fmt.Fprintf(w, "\n%s\n", p)
 	}
 	return nil
+}
+
+// versionText names the nodes that keep the cluster version below the highest release that runs.
+func versionText(s admin.ClusterStatus) string {
+	nodes := slices.DeleteFunc(slices.Clone(s.Nodes), func(n admin.ClusterNode) bool { return n.State == "gone" })
+	highest := s.ClusterVersion
+	for _, n := range nodes {
+		highest = max(highest, n.Release)
+	}
+	var behind []string
+	for _, n := range nodes {
+		switch {
+		case !n.Reached:
+			behind = append(behind, n.Name+" is not reached, so start or remove it")
+		case n.Release < highest:
+			behind = append(behind, fmt.Sprintf("%s runs release %d, so upgrade it", n.Name, n.Release))
+		}
+	}
+	if highest == s.ClusterVersion || len(behind) == 0 {
+		return fmt.Sprintf("cluster version %d", s.ClusterVersion)
+	}
+	return fmt.Sprintf("cluster version %d; it rises to %d once all nodes run that release: %s", s.ClusterVersion, highest, strings.Join(behind, "; "))
 }
 
 func writeMoves(w io.Writer, moves []admin.Move) error {

@@ -54,3 +54,17 @@ func TestProblemsOfAClusterAreToldWorstFirst(t *testing.T) {
 		t.Errorf("a whole cluster has problems: %q", whole.Problems())
 	}
 }
+
+func TestTheClusterVersionNamesTheNodesThatHoldItBack(t *testing.T) {
+	s := admin.ClusterStatus{ClusterVersion: 6, Nodes: []admin.ClusterNode{
+		{Name: "n1", Release: 7, Reached: true}, {Name: "n2", Release: 6, Reached: true}, {Name: "n3"}, {Name: "n4", State: "gone"},
+	}}
+	want := "cluster version 6; it rises to 7 once all nodes run that release: n2 runs release 6, so upgrade it; n3 is not reached, so start or remove it"
+	if got := versionText(s); got != want {
+		t.Errorf("during an upgrade: got %q, want %q", got, want)
+	}
+	s.ClusterVersion, s.Nodes[1].Release = 7, 7
+	if got := versionText(s); got != "cluster version 7" {
+		t.Errorf("after it, with a node down: got %q", got)
+	}
+}

@@ -49,7 +49,6 @@ type Link struct {
 type Heartbeat struct {
 	Node        int32
 	Incarnation uint64
-	Legacy      bool // its release neither pings nor relays
 	Links       []Link
 }
 
@@ -63,7 +62,7 @@ type Ping struct {
 type Hops map[int32]int32
 
 // Table is one node's view of the links. It is safe for all goroutines. After each Step:
-//   - a peer is its own hop only if heartbeats and large frames pass both ways, or it is legacy;
+//   - a peer is its own hop only if heartbeats and large frames pass both ways;
 //   - a relay has working links to both ends, so a path has at most two links and no loop.
 type Table struct {
 	self int32
@@ -75,7 +74,6 @@ type Table struct {
 
 type peer struct {
 	incarnation uint64
-	legacy      bool
 	links       []Link // from its latest heartbeat
 	accepts     Lanes  // what those say of this node
 
@@ -118,7 +116,7 @@ func (t *Table) Hear(h Heartbeat) (news bool) {
 	defer t.mu.Unlock()
 	p := t.peers[h.Node]
 	if p == nil || p.incarnation != h.Incarnation {
-		p, news = &peer{incarnation: h.Incarnation, legacy: h.Legacy}, true
+		p, news = &peer{incarnation: h.Incarnation}, true
 		t.peers[h.Node] = p
 	}
 	for _, link := range h.Links {
@@ -217,7 +215,7 @@ func (t *Table) choose(node int32, p *peer, now time.Duration) int32 {
 	switch {
 	case waited:
 		return relay
-	case p.legacy, p.carries(Control | Bulk):
+	case p.carries(Control | Bulk):
 		return node
 	}
 	return 0
@@ -259,7 +257,7 @@ func (t *Table) Beat(now time.Duration) (links []Link, pings []Ping) {
 			continue
 		}
 		links = append(links, Link{Node: node, Receives: p.receives(), Relays: p.carries(All) && t.hops[node] == node})
-		if !p.legacy && (comingUp || now/pingEvery != p.pinged/pingEvery) {
+		if comingUp || now/pingEvery != p.pinged/pingEvery {
 			p.pinged = now
 			pings = append(pings, Ping{Node: node, Unproven: p.accepts&Bulk == 0})
 		}

@@ -49,14 +49,3 @@ func TestALaneThatThisNodeDoesNotReadIsNotBroken(t *testing.T) {
 		}
 	}
 }
-
-func TestAnOlderReleaseIsReachedDirectlyAndNeverPinged(t *testing.T) {
-	table := New(1)
-	table.Hear(Heartbeat{Node: 2, Legacy: true})
-	table.Arrived(2, 0, All, time.Second)
-	hops, _ := table.Step(time.Second)
-	links, pings := table.Beat(time.Second)
-	if hops[2] != 2 || len(pings) > 0 || links[0].Relays {
-		t.Errorf("hops %v, pings %v, links %v; want a direct hop, no ping and no offer to relay", hops, pings, links)
-	}
-}
