@@ -11,7 +11,7 @@ const (
 	// election the successor announces itself sooner, so other nodes never see the partition without a leader.
 	retractAfter = time.Second
 	// echoEvery and echoFor are how often and how long empty news follows the last news. A frame may be lost
-	// while the transport changes its path, and only a later version shows the receiver that it has missed one.
+	// while the transport changes its path, and only a higher version number shows the receiver that it has missed one.
 	echoEvery = time.Second
 	echoFor   = 10 * time.Second
 	// announceEvery is how often the announcer takes a step when nothing changes.

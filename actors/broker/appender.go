@@ -115,13 +115,14 @@ func (ap *Appender) appendFor(m Append, done func(Appended)) {
 		return
 	}
 	ap.appendSurely(ref, partition.Append{
-		Batch: m.Batch, Origin: m.Origin, All: m.CoordinatorEpoch == epochAcksAll, LeaderEpoch: m.Epoch, MarkerCoordinatorEpoch: m.CoordinatorEpoch, Done: answer,
+		Batch: m.Batch, Origin: m.Origin, All: m.acksAll(), LeaderEpoch: m.Epoch, MarkerCoordinatorEpoch: m.CoordinatorEpoch, Done: answer,
 	})
 }
 
-// epochAcksAll in Append.CoordinatorEpoch, which only markers use, stands for
-// acks=all. Older nodes refuse a longer message, and ignore any negative epoch.
+// epochAcksAll in Append.CoordinatorEpoch, which only markers use, stands for acks=all.
 const epochAcksAll = -2
+
+func (m Append) acksAll() bool { return m.CoordinatorEpoch == epochAcksAll }
 
 func notAppended(err error) partition.Appended {
 	return partition.Appended{Base: -1, LogAppendTime: -1, LogStart: -1, Err: err}

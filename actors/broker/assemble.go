@@ -25,7 +25,7 @@ func assemble(env Env, restored persistence.Restored) *Broker {
 	held := &HeldLogs{env: e, catalog: c, leaders: l, logs: map[place]heldLog{}, takeovers: map[place][]int32{}}
 	held.loop = newLoop("salvage", held.salvage)
 
-	co := &Coordination{env: e, catalog: c, leaders: l, minProducerID: int64(restored.Incarnation)}
+	co := &Coordination{env: e, catalog: c, leaders: l, minProducerID: unmarkedMinProducerID(restored)}
 	co.appender, co.progress = &Appender{env: e, catalog: c, leaders: l}, &Progress{catalog: c, leaders: l}
 	co.groups.prepare(l, groupTopic, env.Settings.OffsetsPartitions, co.startGroups)
 	co.txns.prepare(l, txn.Topic, env.Settings.TransactionsPartitions, co.startTxns)

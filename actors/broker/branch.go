@@ -56,11 +56,7 @@ func readBranch(store *persistence.Store) (b branch, err error) {
 		err = json.Unmarshal(value, &b)
 		return b, err
 	}
-	restored, err := store.Restored()
-	if restored.Adopting || restored.Incarnation != 0 && IsCopy(store) {
-		b.Cause = lineage.Restore // by an earlier release
-	}
-	return b, err
+	return unmarkedBranch(store)
 }
 
 // RestoreMarks are the keys that a restore adds to those of a backup.

@@ -172,11 +172,7 @@ func Start(ctx context.Context, env Env) (*Broker, error) {
 	}
 	b := assemble(env, restored)
 	b.Placement.recovery.repaired.Store(repaired)
-	var set copyState
-	if restored.Adopting { // an earlier release has restored it
-		set = copied
-	}
-	if err = errors.Join(b.HeldLogs.setState(0, set), b.Registrar.branch.load(env.Store)); err == nil {
+	if err = errors.Join(b.HeldLogs.setState(0, unmarkedCopyState(restored)), b.Registrar.branch.load(env.Store)); err == nil {
 		b.Registrar.copyWaits, err = b.env.guardCopiedMetadata()
 	}
 	if err == nil {

@@ -185,15 +185,6 @@ func (c *Catalog) FreeBytes() int64 {
 	return figures.Free + dataCapacity(c.env.Store).free
 }
 
-// VolumeBytes is the size of those volumes; 0 if it is unknown.
-func (c *Catalog) VolumeBytes() int64 {
-	figures, err := c.env.Store.Figures()
-	if err != nil {
-		return 0
-	}
-	return figures.Total + dataCapacity(c.env.Store).size
-}
-
 // TopicStats returns this node's counters for a topic, or nil if there is no such topic. It takes no lock.
 func (c *Catalog) TopicStats(name string) *topicstats.Topic {
 	if t := (*c.topics.Load())[name]; t != nil {

@@ -29,7 +29,7 @@ type Coordination struct {
 	leaders       *Leaders
 	appender      *Appender
 	progress      *Progress
-	minProducerID int64 // after a restore by a release without generations
+	minProducerID int64 // see unmarkedMinProducerID
 
 	groups coordinators[group.Ref]
 	txns   coordinators[txn.Ref]

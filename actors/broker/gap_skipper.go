@@ -23,7 +23,7 @@ const (
 // gapSkipper moves the committed offsets that stand at an offset gap past it, in the groups that this
 // node coordinates. Kafka's tools subtract offsets, and would show the gap as lag until a record
 // after it is committed. It does no more than a consumer that fetched now, and records those
-// gaps in the metadata for the inventory's digests. It also sets the growth floors that earlier releases did not.
+// gaps in the metadata for the inventory's digests. It also runs putMissingFloors.
 type gapSkipper struct {
 	loop      *loop
 	env       *nodeEnv

@@ -83,7 +83,6 @@ func (lr *LagReader) ShareLags(ctx context.Context, ids []partition.ID, from, do
 }
 
 // onlyIfFinal in Ends.From asks for an end only if the log cannot grow any more.
-// Earlier releases take it for an offset beyond the end, like the lag sampler's MaxInt64.
 const onlyIfFinal = math.MaxInt64 - 1
 
 // finalEnds is Ends with -1 for each partition that may yet acknowledge a record.

@@ -3,7 +3,6 @@ package broker
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -258,16 +257,6 @@ func (traits partitionTraits) applied(c partition.Config) partition.Config {
 		c.MinInSync = min(c.MinInSync, 2)
 	}
 	return c
-}
-
-// ambiguousProducerIDs is 0 for a topic that an earlier release has promoted, so that an upgrade stops no
-// producer, and for the topics that only nodes write.
-func ambiguousProducerIDs(image *controller.Image, t *controller.Topic, mirror controller.Object) int64 {
-	var m linkapi.MirrorPolicy
-	if json.Unmarshal(mirror.Value, &m) != nil || m.CutOverAt == 0 || inventory.RoleOf(t.Name) != inventory.Records {
-		return 0
-	}
-	return image.LegacyProducerIDs()
 }
 
 // withRemovedEnds returns the configs of t with its scaling.RemovedEnds.

@@ -113,7 +113,7 @@ type Ends struct {
 // times in ms since the epoch, -1 where there is no such record.
 type EndsAt struct {
 	Offsets, Times []int64
-	Gaps           []offsetgap.List // nil unless they were asked for, and from an earlier release
+	Gaps           []offsetgap.List // nil unless they were asked for
 }
 
 // Quorum asks the node that leads the metadata who decides about it.

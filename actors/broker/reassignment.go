@@ -23,7 +23,6 @@ type reassignment struct {
 	leaders  *Leaders
 	disks    *DiskMonitor
 	balancer *Balancer
-	fallback overdueFallback // belongs to the loop
 }
 
 // shepherd has the partitions that this node leads go where the metadata has
@@ -87,7 +86,6 @@ func (r *reassignment) reassign(in *supervise.Run) {
 	r.loop.every(in.Ctx, shepherdEvery, func() {
 		if r.env.Exchange != nil {
 			s.look(in.Ctx)
-			r.endOverdueDrain(in.Ctx)
 		}
 	})
 }

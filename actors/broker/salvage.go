@@ -3,7 +3,6 @@ package broker
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,17 +12,12 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/actors/supervise"
-	"github.com/sluicehq/sluice/internal/ask"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/kafka/brokerid"
 	"github.com/sluicehq/sluice/persistence"
 )
 
-const (
-	salvageEvery = time.Second
-	// olderReleaseAfter is for how long a connected node must refuse AskLogs to be taken for
-	// one of a release that does not know it. A node that is starting refuses it too.
-	olderReleaseAfter = 30 * time.Second
-)
+const salvageEvery = time.Second
 
 // describe answers AskLogs.
 func (h *HeldLogs) describe(q AskLogs) LogsAre {
@@ -55,14 +49,13 @@ func (h *HeldLogs) describe(q AskLogs) LogsAre {
 
 // salvage is an incarnation of broker/salvage. It sleeps unless logs are held.
 func (h *HeldLogs) salvage(in *supervise.Run) {
-	refusing := map[int32]time.Time{}
 	for h.loop.proceed(in.Ctx) {
 		h.mu.Lock()
 		held, takeovers := maps.Clone(h.logs), maps.Clone(h.takeovers)
 		h.mu.Unlock()
 		var again <-chan time.Time
 		if len(held)+len(takeovers) > 0 {
-			h.decideAll(in.Ctx, held, takeovers, refusing)
+			h.decideAll(in.Ctx, held, takeovers)
 			h.advance(in.Ctx, held, takeovers)
 			h.placementWake.ring()
 			again = time.After(salvageEvery)
@@ -76,7 +69,7 @@ func (h *HeldLogs) salvage(in *supervise.Run) {
 }
 
 // decideAll asks every node about the undecided logs, and records the verdicts.
-func (h *HeldLogs) decideAll(ctx context.Context, held map[place]heldLog, takeovers map[place][]int32, refusing map[int32]time.Time) {
+func (h *HeldLogs) decideAll(ctx context.Context, held map[place]heldLog, takeovers map[place][]int32) {
 	var q AskLogs
 	for at, log := range held {
 		if log.verdict == undecided {
@@ -87,7 +80,7 @@ func (h *HeldLogs) decideAll(ctx context.Context, held map[place]heldLog, takeov
 		return
 	}
 	image := h.catalog.image()
-	nodes := h.askAll(ctx, image, q, refusing)
+	nodes := h.askAll(ctx, image, q)
 	for i, log := range q.Logs {
 		at := place{log.Topic, log.Index}
 		id, p := at.in(image)
@@ -143,31 +136,22 @@ func allEmpty(nodes []nodeLogs, i int) bool {
 type nodeLogs struct {
 	controller.Broker
 	LogsAre
-	olderRelease bool
 }
 
 // askAll asks the members, except those that an operator has declared lost.
-func (h *HeldLogs) askAll(ctx context.Context, image *controller.Image, q AskLogs, refusing map[int32]time.Time) (nodes []nodeLogs) {
+func (h *HeldLogs) askAll(ctx context.Context, image *controller.Image, q AskLogs) (nodes []nodeLogs) {
 	for _, member := range image.Brokers {
 		if member.State == controller.Gone || member.ControllerOnly || GivenUp(h.env.Store, member.Node, member.Store) {
 			continue
 		}
 		n := nodeLogs{Broker: member}
-		var err error
 		if member.Node == h.env.Node() {
 			n.LogsAre = h.describe(q)
 		} else if h.leaders.reachable(member.Node) {
-			n.LogsAre, err = askPeer[LogsAre](ctx, h.env, member.Node, q)
+			n.LogsAre, _ = askPeer[LogsAre](ctx, h.env, member.Node, q) // the next round asks again
 		}
 		if len(n.Logs) != len(q.Logs) {
 			n.Logs = nil
-		}
-		if !errors.Is(err, ask.ErrGone) {
-			delete(refusing, member.Node)
-		} else if since, ok := refusing[member.Node]; ok {
-			n.olderRelease = time.Since(since) >= olderReleaseAfter
-		} else {
-			refusing[member.Node] = time.Now()
 		}
 		nodes = append(nodes, n)
 	}
@@ -188,8 +172,6 @@ func decide(self int32, p *controller.Partition, nodes []nodeLogs, i int) heldLo
 	for _, n := range nodes {
 		assigned, name := slices.Contains(p.Nodes(), n.Node), cmp.Or(n.Name, strconv.Itoa(int(n.Node)))
 		switch {
-		case n.olderRelease:
-			ordinary = ordinary || assigned
 		case n.Logs == nil:
 			if assigned || n.Up() || p.Moved && !accepted {
 				waits = "waiting to hear what " + name + " has of it"
@@ -283,4 +265,14 @@ func (h *HeldLogs) move(ctx context.Context, to controller.Placement) error {
 	ctx, cancel := context.WithTimeout(ctx, peerMax)
 	defer cancel()
 	return controller.FirstError(h.catalog.Controller().MoveReplicas(ctx, []controller.Placement{to}))
+}
+
+// inStore reports whether the tier can refill a partition of the topic. A mirror has its source for
+// that, and a rehearsal uploads nothing.
+func inStore(image *controller.Image, id controller.TopicID) bool {
+	t, ok := image.TopicByID(id)
+	if !ok {
+		return false
+	}
+	return (t.Tiered() || image.BackedUp() && !t.Internal) && !isMirror(image, id) && image.Fence().Kind != lineage.Rehearsal
 }

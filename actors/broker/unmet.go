@@ -30,7 +30,8 @@ type unmetPeer struct {
 	met    atomic.Bool // its key is deleted
 }
 
-// unmetKey holds that sequence, and then the value of heardKey: an earlier release changes only that.
+// unmetKey holds that sequence, and then the value of heardKey. It counts only while heardKey still has
+// that value: otherwise the node was met by a run that did not delete the key.
 func unmetKey(node uint64) []byte {
 	return persistence.NodeKey("unmet/" + strconv.FormatUint(node, 10))
 }

@@ -1,13 +1,20 @@
 package broker
 
+// This file has what earlier releases left in the metadata and in restored stores.
+
 import (
 	"context"
+	"encoding/base64"
+	"encoding/json"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/cluster/inventory"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/cluster/linkapi"
+	"github.com/sluicehq/sluice/internal/tierstore"
+	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -46,3 +53,47 @@ func tracesOf(ref partition.Ref) lineage.Traces {
 	}
 	return t
 }
+
+// restoredHead is what a partition of a topic that an earlier release has restored from the tier
+// starts with; zero for any other.
+func restoredHead(image *controller.Image, t *controller.Topic, index int32) tierstore.Head {
+	o, ok := image.Object(controller.TierRestoredKind, t.ID.Hex())
+	// The value is a JSON string with all heads in base64. Decoding only one keeps a start linear in the partitions.
+	const width = tierstore.HeadBytes / 3 * 4
+	at := len(`"`) + int(index)*width
+	if !ok || at+width >= len(o.Value) || t.Partitions[index].Created != t.Partitions[0].Created {
+		return tierstore.Head{}
+	}
+	head, _ := base64.StdEncoding.AppendDecode(nil, o.Value[at:at+width]) // ParseHead checks the length
+	return tierstore.ParseHead(head)
+}
+
+// ambiguousProducerIDs is 0 for a topic that an earlier release has promoted, so that an upgrade stops no
+// producer, and for the topics that only nodes write.
+func ambiguousProducerIDs(image *controller.Image, t *controller.Topic, mirror controller.Object) int64 {
+	var m linkapi.MirrorPolicy
+	if json.Unmarshal(mirror.Value, &m) != nil || m.CutOverAt == 0 || inventory.RoleOf(t.Name) != inventory.Records {
+		return 0
+	}
+	return image.LegacyProducerIDs()
+}
+
+// unmarkedBranch is the branch of a store that an earlier release has restored without RestoreMarks; else zero.
+func unmarkedBranch(store *persistence.Store) (b branch, err error) {
+	restored, err := store.Restored()
+	if restored.Adopting || restored.Incarnation != 0 && IsCopy(store) {
+		b.Cause = lineage.Restore
+	}
+	return b, err
+}
+
+// unmarkedCopyState is copied while a restore by an earlier release is unfinished.
+func unmarkedCopyState(restored persistence.Restored) copyState {
+	if restored.Adopting {
+		return copied
+	}
+	return 0
+}
+
+// unmarkedMinProducerID stands in for the generation of a restore by a release without generations.
+func unmarkedMinProducerID(restored persistence.Restored) int64 { return int64(restored.Incarnation) }

@@ -108,7 +108,7 @@ func (w *Watchdog) log(level slog.Level, text string, args ...any) {
 func (w *Watchdog) checkDisk(report *HealthReport, peers []int32) (giveWay bool) {
 	var others []time.Duration
 	for _, node := range peers {
-		// A node of an earlier release does not tell its latency. It is presumed to beat a stall.
+		// A node without a recent report is presumed to beat a stall.
 		if r := w.report(node); r.Node == node || report.DiskLatency >= stalledLatency {
 			others = append(others, r.DiskLatency)
 		}

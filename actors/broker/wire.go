@@ -206,7 +206,7 @@ func (m *Coordinated) UnmarshalBinary(b []byte) error {
 	return r.end("coordinated")
 }
 
-// AppendBinary puts GapsFrom at the end of From, where earlier releases ignore it.
+// AppendBinary puts GapsFrom at the end of From, which is then twice as long as IDs.
 func (m Ends) AppendBinary(b []byte) ([]byte, error) {
 	if m.From == nil {
 		m.From = slices.Repeat([]int64{math.MaxInt64}, len(m.GapsFrom))

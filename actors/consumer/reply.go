@@ -2,9 +2,6 @@ package consumer
 
 import "github.com/sluicehq/sluice/persistence/record"
 
-// Limit lowers the bytes that Read may return.
-func (r *Reply) Limit(maxBytes int) { r.fetch.Limit(maxBytes) }
-
 // Read returns a result for each of Parts, and sets Told on those that belong in
 // the response. It may block on the disk. Call it at most once.
 func (r *Reply) Read() []Result {

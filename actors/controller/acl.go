@@ -13,8 +13,6 @@ import (
 )
 
 // ACLs and SCRAM credentials are logged as the configs of two further kinds of resources.
-// A node of an earlier release keeps those unread, also in its snapshots, whereas a new
-// kind of record would stop it.
 const (
 	aclResource  ResourceKind = "acl" // the name is the ACL as JSON
 	userResource ResourceKind = "user"

@@ -74,8 +74,6 @@ func (e *edit) applyRest(c change) {
 		e.features(c.Features)
 	case c.Producers != nil:
 		e.image.producers = max(e.image.producers, c.Producers.Next)
-	case c.Deployed != nil:
-		e.deployment(&Deployment{Name: c.Deployed.Name, Text: c.Deployed.Text})
 	case c.Deployment != nil:
 		e.deployment(c.Deployment)
 	case c.Assigned != nil:

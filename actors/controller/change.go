@@ -25,7 +25,7 @@ type change struct {
 	Quota      *Quota            `json:"quota,omitempty"`
 	Features   map[string]int16  `json:"features,omitempty"`
 	Producers  *producersGiven   `json:"producers,omitempty"`
-	Deployed   *topologyDeployed `json:"deployed,omitempty"` // before Deployment
+	Deployed   *topologyDeployed `json:"deployed,omitempty"` // only until change.upgrade
 	Deployment *Deployment       `json:"deployment,omitempty"`
 	Assigned   *Assignment       `json:"assigned,omitempty"`
 	Sink       *sinkScaled       `json:"sink,omitempty"`
@@ -106,12 +106,6 @@ type producersGiven struct {
 	Next int64 `json:"next"`
 }
 
-// topologyDeployed is a definition as logs of earlier versions have it.
-type topologyDeployed struct {
-	Name string `json:"name"`
-	Text string `json:"text,omitempty"`
-}
-
 // sinkScaled is how many instances of a sink run; 0 is what its definition says.
 type sinkScaled struct {
 	SinkID
@@ -185,13 +179,13 @@ const compressFrom = 2 << 10
 // partitions are compressed a thousand times.
 var limits = record.Limits{Bytes: 1 << 30, Ratio: 1 << 20}
 
-// decodeChange refuses what it does not know: it was written by a newer version,
-// and without it the image would be another.
+// decodeChange refuses what it does not know: without it, this node's image would differ from the others'.
 func decodeChange(text []byte) (change, error) {
 	var c change
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
 	err := d.Decode(&c)
+	c.upgrade()
 	return c, err
 }
 

@@ -12,9 +12,9 @@ import (
 // drainOrder is what the metadata stores of an operator's drain of a node.
 //
 // A drained node that answers is Draining, unless it is a fallback. Then it is Alive, so that
-// every decision, also that of an earlier release, gives it leaders and agents as to any other.
+// every decision gives it leaders and agents as to any other.
 type drainOrder struct {
-	// incarnation is the process that was last drained, or that stops; "" if an earlier release stored the order.
+	// incarnation is the process that was last drained, or that stops; "" is unknown, until the node restarts.
 	incarnation string
 	// fallback is set while the node has restarted since, and another drain has nowhere else to go.
 	fallback bool
@@ -125,7 +125,7 @@ func (m *machine) endDrain(node int32) {
 }
 
 // reviewDrains makes fallbacks of the restarted nodes that are needed, and drains the others again.
-// It also catches up with what a controller of an earlier release has ended or ordered.
+// Where an order contradicts its node's state, the state holds.
 func (m *machine) reviewDrains() {
 	for _, b := range m.now().Brokers {
 		switch order := m.now().drainOrder(b.Node); {

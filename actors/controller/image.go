@@ -23,8 +23,7 @@ type Image struct {
 	ClusterID string
 	// Epoch is the offset behind the last entry that is in the image.
 	Epoch record.Offset
-	// Founders are the nodes whose logs of the metadata began together; none in
-	// a cluster of earlier versions, which has one node.
+	// Founders are the nodes whose logs of the metadata began together; see errNoFounders.
 	Founders []int32
 	// Controller is the node that changes the metadata, one of Brokers; -1
 	// while there is none.
@@ -85,7 +84,7 @@ type Topic struct {
 	Partitions []Partition
 	Configs    map[string]string // those set on the topic itself
 	Internal   bool
-	// Ordered is how topics of earlier versions say scale=ordered; see KeepsOrder.
+	// Ordered is a stored flag that means the same as the config scale=ordered; see KeepsOrder.
 	Ordered bool
 	// Generations are those of an ordered topic whose number of partitions has
 	// changed, the oldest first; see Generation.

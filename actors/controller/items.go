@@ -71,7 +71,7 @@ func (i *Image) itemsOf(c change) (items []inventory.Item) {
 		add(inventory.Topology, c.Deployment.Name, i.deployed[c.Deployment.Name])
 	case c.Sink != nil:
 		add(inventory.SinkScale, string(mustJSON(c.Sink.SinkID)), c.Sink.Instances)
-	case c.Object != nil && !inventory.OnlyRises(c.Object.Kind): // an earlier release stores those as objects
+	case c.Object != nil && !isStrayItem(c.Object):
 		add(c.Object.Kind, c.Object.Name, c.Object.Value)
 	}
 	for name, level := range c.Features {

@@ -57,7 +57,7 @@ func joinAt(ctx context.Context, system *actor.ActorSystem, path string, node in
 		return Joined{}, err
 	}
 	if j.Err == nil && len(j.Founders) == 0 {
-		return Joined{}, errors.New("the cluster was created by a version without multi-node support")
+		return Joined{}, errNoFounders
 	}
 	return j, j.Err
 }

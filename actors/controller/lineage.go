@@ -11,8 +11,7 @@ import (
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
 )
 
-// The lineage and the fence are stored like drains, as configs that earlier releases keep without
-// interpreting them. So a generation can begin while nodes are lost, which enabling a feature cannot.
+// The lineage and the fence are stored like drains, as configs of a kind of their own.
 var (
 	lineageResource   = Resource{inventory.Lineage, "generations"}
 	fenceResource     = Resource{inventory.Lineage, "fence"}

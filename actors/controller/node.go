@@ -100,8 +100,8 @@ func (i *Image) By(listener string) *Image {
 	return &by
 }
 
-// Predecessor is how a node was registered before its current incarnation; zero if it was not, or an earlier
-// release has trimmed the log since.
+// Predecessor is how a node was registered before its current incarnation; zero if it was not, or that
+// is unknown.
 func (i *Image) Predecessor(node int32) Broker { return i.predecessors[node] }
 
 // Live are the nodes that replicas and agents may go to, in their order.

@@ -8,7 +8,7 @@ import (
 )
 
 // Drains and pauses outlive the process that they were given to. They are stored as configs
-// of kinds of their own, which nodes of earlier releases keep without interpreting them.
+// of kinds of their own.
 const (
 	drainResource ResourceKind = "drain" // by node
 	pauseResource ResourceKind = "pause" // by instance of an agent
@@ -23,7 +23,6 @@ func pausesOf(a Assignment) Resource {
 func (i *Image) Pauses(a Assignment) string { return i.configs[pausesOf(a)][pausedKey] }
 
 // SetPauses stores which components of an instance are paused, until it is undeployed.
-// A controller of an earlier release refuses with kerr.InvalidRequest.
 func (r Ref) SetPauses(ctx context.Context, a Assignment, pauses string) error {
 	set := Alteration{Resource: pausesOf(a), Ops: []ConfigOp{{Name: pausedKey, Value: &pauses}}}
 	return r.one(ctx, AlterConfigs{Resources: []Alteration{set}})

@@ -3,9 +3,6 @@ package controller
 import (
 	"crypto/sha256"
 	"encoding/binary"
-	"strconv"
-
-	"github.com/sluicehq/sluice/internal/cluster/inventory"
 )
 
 // A producer that moves to another cluster without a restart keeps its id. If a producer there had the
@@ -13,15 +10,6 @@ import (
 
 // producerSpread keeps those of first generations below lineage.Generation.Micros.
 const producerSpread = 900_000_000_000_000
-
-var legacyProducersResource = Resource{inventory.Lineage, "legacy-producers"}
-
-// LegacyProducerIDs is how many ids this cluster has given out counting from 0, as Kafka and earlier
-// releases do. It is 0 until the cluster has left that range.
-func (i *Image) LegacyProducerIDs() int64 {
-	count, _ := strconv.ParseInt(i.configs[legacyProducersResource]["count"], 10, 64) // there may be none
-	return count
-}
 
 func (m *machine) firstProducerID() int64 {
 	if m.settings.MinProducerID == 0 {
@@ -33,8 +21,6 @@ func (m *machine) firstProducerID() int64 {
 
 // advanceProducers keeps the ids below next out of later blocks.
 func (m *machine) advanceProducers(next int64) {
-	if given, least := m.now().producers, m.settings.MinProducerID; 0 < given && given < least && least <= next {
-		m.stage(change{Configs: &configsSet{legacyProducersResource, map[string]string{"count": strconv.FormatInt(given, 10)}}})
-	}
+	countLegacyProducers(m, next)
 	m.stage(change{Producers: &producersGiven{next}})
 }

@@ -397,7 +397,7 @@ type PartitionSealed struct {
 type PartitionsRead struct{ Topic TopicID }
 
 // DeployTopology keeps the definition of a topology, or forgets it when there
-// is no text. Rollback deploys an earlier version, in place of a text.
+// is no text. Rollback deploys that version again, in place of a text.
 // From broker. Answered by Changed.
 type DeployTopology struct {
 	Deployment

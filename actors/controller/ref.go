@@ -344,7 +344,7 @@ func (r Ref) Deploy(ctx context.Context, d Deployment) (*Deployment, error) {
 	return r.deploy(ctx, DeployTopology{Deployment: d})
 }
 
-// Rollback deploys an earlier version of a topology anew.
+// Rollback deploys a version from the history of a topology again.
 func (r Ref) Rollback(ctx context.Context, d Deployment, version int) (*Deployment, error) {
 	return r.deploy(ctx, DeployTopology{Deployment: d, Rollback: version})
 }
@@ -352,11 +352,6 @@ func (r Ref) Rollback(ctx context.Context, d Deployment, version int) (*Deployme
 // RollbackIf is Rollback on the condition of [DeployTopology.IfVersion].
 func (r Ref) RollbackIf(ctx context.Context, d Deployment, version, ifVersion int) (*Deployment, error) {
 	return r.deploy(ctx, DeployTopology{Deployment: d, Rollback: version, IfVersion: ifVersion})
-}
-
-// DeployIf is Deploy on the condition of [DeployTopology.IfVersion].
-func (r Ref) DeployIf(ctx context.Context, d Deployment, version int) (*Deployment, error) {
-	return r.deploy(ctx, DeployTopology{Deployment: d, IfVersion: version})
 }
 
 func (r Ref) deploy(ctx context.Context, q DeployTopology) (*Deployment, error) {

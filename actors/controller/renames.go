@@ -6,8 +6,7 @@ import (
 )
 
 // deploymentIDs are the IDs that agents and sinks keep through renames, by "agent/A" and
-// "agent/A/sink/K". They are read from Deployment.Text, which older nodes pass on unchanged;
-// a new field of Deployment would stop those.
+// "agent/A/sink/K". They are read from Deployment.Text.
 type deploymentIDs map[string]string
 
 func idsOf(d *Deployment) deploymentIDs {

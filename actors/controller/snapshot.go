@@ -64,7 +64,7 @@ func (i *Image) changes() []change {
 }
 
 // withPredecessors puts each node's previous registration ahead of its current one in changes. A node that
-// reads its own registration only from a snapshot needs it, and to earlier releases it is one more update.
+// reads its own registration only from a snapshot needs it.
 func (i *Image) withPredecessors(changes []change) []change {
 	var earlier []change
 	for _, b := range i.Brokers {
@@ -165,22 +165,8 @@ func (r *replay) add(b record.Batch) error {
 	}
 	if r.part == head.Of {
 		r.fresh.image.Epoch = r.now.image.Epoch
-		r.fresh.image.keepPredecessors(r.now.image)
+		keepPredecessors(r.fresh.image, r.now.image)
 		r.now, r.fresh, r.snapshot, r.since = r.fresh, nil, r.base, 0
 	}
 	return nil
-}
-
-// keepPredecessors takes from the image before a snapshot those that still hold: earlier releases write none.
-func (i *Image) keepPredecessors(before *Image) {
-	kept := maps.Clone(before.predecessors)
-	maps.DeleteFunc(kept, func(node int32, _ Broker) bool {
-		was, _ := before.Broker(node)
-		is, _ := i.Broker(node)
-		return was.Incarnation != is.Incarnation
-	})
-	if len(kept) > 0 {
-		maps.Copy(kept, i.predecessors)
-		i.predecessors = kept
-	}
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 )
 
-// NoListeners is the Listeners of a node without a Kafka listener. Older nodes would refuse a field of its own.
+// NoListeners is the Listeners of a node without a Kafka listener.
 const NoListeners = "none"
 
 // Stores reports whether b may get replicas. Clients could not reach those of a node without a

@@ -16,8 +16,6 @@ import (
 const (
 	// TierTopicKind marks a topic that was ever tiered. It outlives the topic until the store is purged.
 	TierTopicKind = "tier-topic"
-	// TierRestoredKind has the state that each partition starts from, if an earlier release has restored the topic.
-	TierRestoredKind = "tier-restored"
 	// TierRestoringKind marks a topic whose leaders are reading it back from the store. It takes no other writes.
 	TierRestoringKind = "tier-restoring"
 	// TierDeletedKind has a DeletedTopic until its backup is purged.
@@ -60,16 +58,6 @@ func useTiering[T interface{ tiered() bool }](ctx context.Context, r Ref, valida
 
 // TierKind is the kind of the objects that tiered storage keeps for the cluster.
 const TierKind = "tier"
-
-// TierRestoreTime names the object of TierKind with the time of an earlier release's restore, in µs.
-const TierRestoreTime = "restore-time"
-
-// RestoredFromTierMicros is that time, or 0.
-func (i *Image) RestoredFromTierMicros() int64 {
-	o, _ := i.Object(TierKind, TierRestoreTime)
-	micros, _ := strconv.ParseInt(string(o.Value), 10, 64) // 0 without it
-	return micros
-}
 
 // checkTiering applies Kafka's rules to a topic whose configs change from old to next.
 func (m *machine) checkTiering(old, next map[string]string) error {

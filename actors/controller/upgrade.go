@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"slices"
 	"strconv"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicehq/sluice/internal/ask"
+	"github.com/sluicehq/sluice/internal/cluster/inventory"
 	"github.com/sluicehq/sluice/internal/kafka/brokerid"
 	"github.com/sluicehq/sluice/internal/release"
 	"github.com/sluicehq/sluice/internal/task"
@@ -96,4 +98,67 @@ func (r Ref) pinStreamsVersion(ctx context.Context, features []FeatureLevel, val
 		return err
 	}
 	return r.Use(ctx, streamsVersionChosen)
+}
+
+// topologyDeployed is a definition as the logs of earlier releases have it.
+type topologyDeployed struct {
+	Name string `json:"name"`
+	Text string `json:"text,omitempty"`
+}
+
+// upgrade gives a decoded change the form that this release writes.
+func (c *change) upgrade() {
+	if c.Deployed != nil {
+		c.Deployment, c.Deployed = &Deployment{Name: c.Deployed.Name, Text: c.Deployed.Text}, nil
+	}
+}
+
+// keepPredecessors takes from the image before a snapshot those that still hold: earlier releases write none.
+func keepPredecessors(i, before *Image) {
+	kept := maps.Clone(before.predecessors)
+	maps.DeleteFunc(kept, func(node int32, _ Broker) bool {
+		was, _ := before.Broker(node)
+		is, _ := i.Broker(node)
+		return was.Incarnation != is.Incarnation
+	})
+	if len(kept) > 0 {
+		maps.Copy(kept, i.predecessors)
+		i.predecessors = kept
+	}
+}
+
+// errNoFounders answers a node that joins a cluster whose metadata names no bootstrap voters.
+var errNoFounders = errors.New("the cluster was created by a version without multi-node support")
+
+// isStrayItem reports an item that a controller of an earlier release did not know, and stored as an
+// object. A copy must not carry it beside the topic's own, higher offsets.
+func isStrayItem(o *Object) bool { return inventory.OnlyRises(o.Kind) }
+
+// TierRestoredKind, by TopicID.Hex, has the state that each partition starts from, if an earlier release has restored the topic.
+const TierRestoredKind = "tier-restored"
+
+// TierRestoreTime names the object of TierKind with the time of an earlier release's restore, in µs.
+const TierRestoreTime = "restore-time"
+
+// RestoredFromTierMicros is that time, or 0.
+func (i *Image) RestoredFromTierMicros() int64 {
+	o, _ := i.Object(TierKind, TierRestoreTime)
+	micros, _ := strconv.ParseInt(string(o.Value), 10, 64) // 0 without it
+	return micros
+}
+
+var legacyProducersResource = Resource{inventory.Lineage, "legacy-producers"}
+
+// LegacyProducerIDs is how many ids this cluster has given out counting from 0, as Kafka and earlier
+// releases do. It is 0 until the cluster has left that range.
+func (i *Image) LegacyProducerIDs() int64 {
+	count, _ := strconv.ParseInt(i.configs[legacyProducersResource]["count"], 10, 64) // there may be none
+	return count
+}
+
+// countLegacyProducers stages LegacyProducerIDs, if ids from next on leave that range.
+func countLegacyProducers(m *machine, next int64) {
+	if given, least := m.now().producers, m.settings.MinProducerID; 0 < given && given < least && least <= next {
+		m.stage(change{Configs: &configsSet{legacyProducersResource, map[string]string{"count": strconv.FormatInt(given, 10)}}})
+	}
 }

@@ -3,6 +3,7 @@ package group
 import (
 	"cmp"
 	"math"
+	"reflect"
 	"strconv"
 	"strings"
 	"time"
@@ -46,8 +47,8 @@ type Config struct {
 	StreamsRecoveryLag        int           // group.streams.acceptable.recovery.lag
 	StreamsClientTags         string        // group.streams.rack.aware.assignment.tags
 
-	// given are the broker configs of With, for their bounds on groups' configs. A pointer keeps Config comparable.
-	given *map[string]string
+	// given are the broker configs of With, for their bounds on groups' configs.
+	given map[string]string
 }
 
 // Defaults are Kafka's own.
@@ -109,7 +110,7 @@ func (c Config) With(values map[string]string) Config {
 	c.StreamsClientTags = cmp.Or(values["group.streams.rack.aware.assignment.tags"], c.StreamsClientTags)
 	c.ConsumerAssignors = cmp.Or(values["group.consumer.assignors"], c.ConsumerAssignors)
 	if len(values) > 0 {
-		c.given = &values
+		c.given = values
 	}
 	return c
 }
@@ -118,7 +119,7 @@ func (c Config) With(values map[string]string) Config {
 func (c *Config) Own(w World, group, name string) (value string, set bool) {
 	value, set = w.GroupConfig(group, name)
 	if set && c.given != nil {
-		value = configs.WithinGroupBounds(name, value, *c.given)
+		value = configs.WithinGroupBounds(name, value, c.given)
 	}
 	return strings.TrimSpace(value), set
 }
@@ -143,7 +144,7 @@ func (s *State) groupMillis(group, name string, all time.Duration) int64 {
 
 // OrDefaults is c, or the defaults where nothing is set.
 func (c Config) OrDefaults() Config {
-	if c == (Config{}) {
+	if reflect.ValueOf(c).IsZero() {
 		c = Defaults()
 	}
 	c.OffsetsRetention = period.Offsets.Of(c.OffsetsRetention)

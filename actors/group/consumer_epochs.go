@@ -7,7 +7,7 @@ import "github.com/twmb/franz-go/pkg/kerr"
 // has had without a break since that epoch (KIP-1251).
 
 // assignmentEpochs are a member's partitions by the member epoch at which it got them. It
-// leaves out those of the current epoch, and so all in a record of an earlier release.
+// leaves out those of the current epoch, so a record without the field has none.
 // Like a partitionSet it never changes once it is made.
 type assignmentEpochs map[int32]partitionSet
 

@@ -145,17 +145,6 @@ func (s *State) Step(now int64, in any) Output {
 // Next is when a Tick is wanted.
 func (s *State) Next() (at int64, wanted bool) { return s.timers.next() }
 
-// Parked are the requests that wait for something to happen.
-func (s *State) Parked() []*Request {
-	var list []*Request
-	for _, id := range slices.Sorted(maps.Keys(s.groups)) {
-		if c := s.groups[id].classic; c != nil {
-			list = append(list, c.parked()...)
-		}
-	}
-	return list
-}
-
 func (s *State) handle(r *Request) {
 	switch b := r.Body.(type) {
 	case *kmsg.JoinGroupRequest:

@@ -207,7 +207,7 @@ func (s *State) streamsSettings(group string) streamsSettings {
 		standbys:           int(number("streams.num.standby.replicas", int64(s.config.StreamsStandbyReplicas))),
 		clientTags:         configs.Members(tags),
 	}
-	if settings.heartbeat >= settings.session { // earlier releases stored these configs unchecked
+	if settings.heartbeat >= settings.session { // a stored pair is not checked again, and would expire every member
 		settings.heartbeat = max(settings.session/3, 1)
 	}
 	return settings

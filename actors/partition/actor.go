@@ -30,8 +30,6 @@ type Actor struct {
 	compacting bool
 	evicting   bool
 	lastAck    lastAck
-
-	oversizedIndex uint64 // of the entry that noteOversized reports; 0: none
 }
 
 // Receive is the table of contents of the actor.
@@ -192,7 +190,6 @@ func (a *Actor) write(w *persistence.Write, then func(*core, error)) {
 func (a *Actor) send(list []*raftpb.Message) {
 	if len(list) > 0 {
 		a.addHints(list)
-		a.noteOversized(list)
 		a.Exchange.SendNoCopy(a.group(), list)
 	}
 }
@@ -274,7 +271,6 @@ func (a *Actor) turnOnline() {
 	if a.disk.Refilling() && !a.core.view.Unclean {
 		a.disk.EndRefill()
 	}
-	a.clearOversized()
 	a.rest()
 }
 

@@ -130,8 +130,8 @@ func (a *Actor) moveNeedsSpace(voters []uint64) bool {
 // adds a hint to its appends to such a follower: where the log starts, and
 // whether it needs the follower for a quorum.
 
-// fullHint travels in the Context of a MsgApp, which raft does not use and
-// earlier versions ignore: u8 version, u8 needed, u64 log start.
+// fullHint travels in the Context of a MsgApp, which raft does not use:
+// u8 version, u8 needed, u64 log start.
 type fullHint struct {
 	needed bool
 	start  record.Offset

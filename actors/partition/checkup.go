@@ -107,7 +107,7 @@ const maintenanceLimit = time.Minute
 
 // health is the work of one incarnation of a replica that counts for its node's health.
 type health struct {
-	commits, compaction, retention, eviction, replication *supervise.Work
+	commits, compaction, retention, eviction *supervise.Work
 
 	// These belong to checkCommits.
 	committed record.Offset // at its last call
@@ -116,16 +116,14 @@ type health struct {
 
 func newHealth(in *supervise.Incarnation) *health {
 	h := &health{
-		commits:     in.Work("committing records"),
-		compaction:  in.Work("compacting"),
-		retention:   in.Work("applying retention"),
-		eviction:    in.Work("applying local retention"),
-		replication: in.Work("copying to a new replica"),
+		commits:    in.Work("committing records"),
+		compaction: in.Work("compacting"),
+		retention:  in.Work("applying retention"),
+		eviction:   in.Work("applying local retention"),
 	}
 	for _, w := range []*supervise.Work{h.compaction, h.retention, h.eviction} {
 		w.Limit, w.Background = maintenanceLimit, true
 	}
-	h.replication.Background = true // a rolling restart need not wait for it
 	return h
 }
 

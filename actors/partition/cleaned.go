@@ -73,15 +73,7 @@ func (c *core) loadCleaned(*partitionlog.Index, record.Offset) error {
 		}
 		return nil
 	}
-	if c.log.Rewritten() == 0 {
-		return nil
-	}
-	// An earlier release has compacted the log, and may have removed any delete.
-	last, ok, err := c.log.Before(c.log.Rewritten())
-	if ok {
-		c.cleaned = c.nextCleaned(last.Index)
-	}
-	return err
+	return c.presumeCleaned()
 }
 
 func (c *core) setCleaned(w *persistence.Write, x cleaned) {
@@ -106,8 +98,8 @@ func (c *core) storeCleaned(pass *partitionlog.Pass, then func(*core, error)) {
 	c.host.write(w, then)
 }
 
-// stampCleaned marks the messages for followers that are behind a removed delete. Raft and
-// earlier releases ignore the Context of these.
+// stampCleaned marks the messages for followers that are behind a removed delete. Raft
+// ignores the Context of these.
 func (c *core) stampCleaned(list []*raftpb.Message) {
 	for _, m := range list {
 		if after, ok := continuesAfter(m); ok && after < c.cleaned.index {

@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,8 +22,6 @@ type wires struct {
 	cut   map[uint64]bool
 	lanes map[[2]uint64]chan []byte
 	done  sync.WaitGroup
-
-	released atomic.Uint64 // a node whose frames say, like an earlier release's, that it takes no fragments
 }
 
 // port is a node's end of the wires.
@@ -38,9 +35,6 @@ func (p port) Send(to uint64, lane replica.Lane, frame []byte) bool {
 		return true
 	}
 	w := p.w
-	if w.released.Load() == p.self {
-		frame[3] &^= 8
-	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	key := [2]uint64{p.self<<1 | uint64(lane), to}

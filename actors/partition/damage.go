@@ -71,14 +71,6 @@ func (a *Actor) openLog() (*persistence.Log, error) {
 	return log, nil
 }
 
-// ReportDamage is told of damage in the partition's log, and has it repaired. The log itself
-// reports what any of its readers meets.
-func (r Ref) ReportDamage(err error) {
-	if errors.As(err, new(*persistence.ErrDamaged)) {
-		r.p.repair.Unreadable(err)
-	}
-}
-
 // retriable makes damage that other replicas can repair an error that Kafka's clients retry.
 func (p *part) retriable(err error) error {
 	if errors.Is(err, persistence.ErrOffline) { // the actor has yet to notice
@@ -161,7 +153,7 @@ func (a *Actor) beginOutage(log *persistence.Log) {
 	a.interruptPass()
 	a.abandonPass()
 	if a.Exchange != nil {
-		a.wakeFollowers() // for earlier releases
+		a.wakeFollowers() // a quiescent group would not miss its leader
 	}
 	a.inbox.settle() // the store may still read the batches that are refused next
 	a.stopServing(log)
@@ -219,8 +211,6 @@ func (a *Actor) turnOffline() {
 	h.compaction.Done()
 	h.retention.Done()
 	h.eviction.Done()
-	h.replication.Done()
-	a.oversizedIndex = 0
 	if a.Exchange != nil && !a.resting {
 		a.resting = true
 		a.Exchange.Rest(a.group(), true)

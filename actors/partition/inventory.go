@@ -67,7 +67,8 @@ type stateKey struct{ family, suffix byte }
 func (k stateKey) in(log journal) []byte { return log.StateKey(k.family, k.suffix) }
 
 // SavedState is what a restore cannot rebuild of a tiered partition. It holds only for a log that
-// has all the records. Nodes send it to each other, and earlier releases refuse unknown fields.
+// has all the records. Nodes send it to each other and refuse unknown fields, so a new one
+// has to wait for the cluster version.
 type SavedState struct {
 	Hosts []partitionlog.HostPosition `json:",omitempty" state:"hosts"`
 }

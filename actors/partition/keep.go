@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/sluicehq/sluice/actors/partition/internal/members"
-	"github.com/sluicehq/sluice/actors/partition/internal/tierstate"
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
@@ -321,23 +320,6 @@ func load[T any](c *core, family byte, decode func([]byte) (*T, error), begin fu
 		return nil, fmt.Errorf("%w: snapshot %c: %w", errCorruptState, family, err)
 	}
 	return x, nil
-}
-
-// seed makes a new log continue a tier that an earlier release has restored. Every founder does the same, as if all had
-// installed one snapshot; a replica that comes later gets it from the leader.
-func (p *part) seed(log *persistence.Log) error {
-	h := p.Restored
-	if h.Term == 0 || p.Unclean || log.LastEntry().Index > 0 {
-		return nil
-	}
-	if _, unclean, err := log.Get(persistence.UncleanKey(log)); unclean || err != nil {
-		return err
-	}
-	k := kept{generations: map[byte]uint32{}, chunks: map[byte]uint16{}}
-	w := k.writes(log, persistence.KeySnapshot, partitionlog.New().Append(tierstate.HeadPrefix(&h)))[0]
-	w.Appends = []persistence.Append{{Log: log, Index: 1, Term: uint64(h.Term), Base: h.End, Anew: true}}
-	w.Trims, w.Each, w.Strict = []persistence.Trim{{Log: log, To: h.End}}, true, true
-	return p.Store.Do(w)
 }
 
 // A member that lacks what the leader has given back gets a snapshot: where the

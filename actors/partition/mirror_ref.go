@@ -37,9 +37,6 @@ func (m MirrorRef) Copy(ctx context.Context, next record.Offset, batches []recor
 		return err
 	}
 	for _, b := range batches {
-		if err := m.p.checkReplicable(b); err != nil {
-			return err
-		}
 		if err := m.RaiseEpoch(ctx, b.LeaderEpoch()); err != nil {
 			return err
 		}
@@ -110,9 +107,6 @@ func (m MirrorRef) Seal(ctx context.Context) error {
 
 // SealForCut is Seal for a log whose last batches will not count, so edge hosts must send them again.
 func (m MirrorRef) SealForCut(ctx context.Context) error {
-	if err := m.Seal(ctx); err != nil { // at which a replica of an earlier release forgets the hosts
-		return err
-	}
 	return m.await(ctx, func(c *core, done func(error)) { c.mirror.Forget(mirror.ForgetHostsKind, MirrorStopped, done) })
 }
 

@@ -20,10 +20,9 @@ func (c *cluster) awaitBatch(m *member, want record.Batch) {
 	})
 }
 
-func TestAMoveWaitsForAnOversizedBatchUntilItsNodeIsUpgraded(t *testing.T) {
+func TestAMoveCopiesAnOversizedBatch(t *testing.T) {
 	tier.Long(t)
 	c := newCluster(t, 2)
-	c.wires.released.Store(2)
 	c.start(orders, c.nodes[:1])
 	lead, r := c.leader(orders)
 	// A coordinator's batch passes the limit, as any does on a standalone node.
@@ -34,18 +33,12 @@ func TestAMoveWaitsForAnOversizedBatchUntilItsNodeIsUpgraded(t *testing.T) {
 	})
 	c.until("the batch is committed", func() bool { return r.HighWatermark() == 1 })
 	c.join(orders, c.nodes[1])
-	r.Target([]uint64{1, 2}, func(error) {})
-	partitiontest.AwaitStall(t, lead.tree, "copying to a new replica: a batch is too large")
-	c.target(orders, 1)
-	partitiontest.AwaitStall(t, lead.tree, "")
-
-	c.wires.released.Store(0)
 	c.target(orders, 1, 2)
 	c.awaitBatch(c.nodes[1], large)
 	partitiontest.AwaitStall(t, lead.tree, "")
 }
 
-func TestAMirrorTakesAnOversizedBatchOnceAllReplicasCan(t *testing.T) {
+func TestAMirrorTakesAnOversizedBatch(t *testing.T) {
 	tier.Long(t)
 	c := newCluster(t, 2)
 	c.start(orders, c.nodes, func(e *partition.Env) { e.Config.Mirror = partition.MirrorCopying })
@@ -55,14 +48,6 @@ func TestAMirrorTakesAnOversizedBatchOnceAllReplicasCan(t *testing.T) {
 		_, r := c.leader(orders)
 		return partition.MirrorRef{Ref: r, Epoch: r.LeaderEpoch()}.Copy(t.Context(), 0, []record.Batch{large}, 1)
 	}
-	lead, _ := c.leader(orders)
-	follower := 3 - lead.id
-	c.wires.released.Store(follower)
-	c.until("the leader hears of the release", func() bool { return !lead.exchange.TakesLarge(follower) })
-	if err := copyIt(); err == nil || !strings.Contains(err.Error(), "upgrade it") {
-		t.Fatalf("beside an earlier release: %v, want a refusal", err)
-	}
-	c.wires.released.Store(0)
 	c.until("the batch is copied", func() bool {
 		_, r := c.leader(orders)
 		return r.HighWatermark() == 1 || copyIt() == nil

@@ -29,9 +29,9 @@ var (
 	// ErrNotLeader says that this node does not lead the partition, or not yet,
 	// or not any more.
 	ErrNotLeader = view.ErrNotLeader
-	// ErrFencedLeaderEpoch answers those who know an older leader than this.
+	// ErrFencedLeaderEpoch answers those who know a lower leader epoch.
 	ErrFencedLeaderEpoch = errors.New("the leader epoch is fenced by a newer one")
-	// ErrUnknownLeaderEpoch answers those who know a newer leader than this.
+	// ErrUnknownLeaderEpoch answers those who know a higher leader epoch.
 	ErrUnknownLeaderEpoch = errors.New("the leader epoch is newer than this replica's")
 	// ErrOffsetOutOfRange answers reads outside of what the log holds.
 	ErrOffsetOutOfRange = errors.New("offset out of range")
@@ -58,18 +58,14 @@ var (
 	ErrMirror = mirror.ErrReadOnly
 	// ErrSuperseded answers a wish for replicas that a newer one has replaced.
 	ErrSuperseded = members.ErrSuperseded
-	// ErrNotTaken says that a voter did not take leadership over in time.
-	ErrNotTaken = members.ErrNotTaken
 )
 
 // What the sequences and transactions of a producer do not allow.
 var (
-	ErrOutOfOrder        = partitionlog.ErrOutOfOrder
-	ErrFenced            = partitionlog.ErrFenced
-	ErrUnknownProducer   = partitionlog.ErrUnknownProducer
-	ErrTxnState          = partitionlog.ErrTxnState
-	ErrCoordinatorFenced = partitionlog.ErrCoordinatorFenced
-	ErrInvalid           = partitionlog.ErrInvalid
+	ErrOutOfOrder = partitionlog.ErrOutOfOrder
+	ErrFenced     = partitionlog.ErrFenced
+	ErrTxnState   = partitionlog.ErrTxnState
+	ErrInvalid    = partitionlog.ErrInvalid
 )
 
 // Append asks for a batch to be appended.

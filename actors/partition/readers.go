@@ -74,7 +74,7 @@ func (r Ref) CleanedEnd(ctx context.Context) (record.Offset, error) {
 	if len(stored) == 16 && binary.BigEndian.Uint64(stored) >= index {
 		return record.Offset(binary.BigEndian.Uint64(stored[8:])), nil
 	}
-	// The log is a copy, or an earlier release has compacted it. This errs on the high side.
+	// No end is stored for this index, as in a copied log. This errs on the high side.
 	start := log.Start()
 	length := sort.Search(int(log.Next()-start), func(i int) bool {
 		precedes, failed := r.Tier().precedes(start+record.Offset(i), index)

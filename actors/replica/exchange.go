@@ -225,7 +225,6 @@ func (x *Exchange) Receive(from uint64, frame []byte) {
 	if p == nil {
 		return
 	}
-	p.reassembles.Store(h.reassembles)
 	if !x.trace(p, &h) {
 		x.figures.stale.Add(1)
 		return

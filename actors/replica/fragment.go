@@ -24,12 +24,6 @@ const (
 	fragmentedMax = 1 << 28
 )
 
-// TakesLarge reports whether node id is known to take messages above 31 MiB. Earlier releases do not.
-func (x *Exchange) TakesLarge(id uint64) bool {
-	p := x.peer(id)
-	return p != nil && p.reassembles.Load()
-}
-
 // putFragments is put for a large message. One may wait at a time, and the others keep their room.
 func (p *peer) putFragments(g Group, m *raftpb.Message, size int) bool {
 	if size > fragmentedMax || !p.fragmenting.TryLock() {

@@ -31,9 +31,6 @@ func TestALargeMessageArrivesWholeOrNotAtAll(t *testing.T) {
 			synctest.Wait()
 			return there.take()
 		}
-		if frames := send(large); len(frames) != 1 || x.TakesLarge(2) {
-			t.Fatalf("%d frames for a node that may be of an earlier release, want 1", len(frames))
-		}
 		y.Send(replica.Group{}, []*raftpb.Message{message(raftpb.MsgHeartbeatResp, 2, 1)})
 		synctest.Wait()
 		x.Receive(2, back.take()[0].data)

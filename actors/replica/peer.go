@@ -22,8 +22,7 @@ type peer struct {
 	linked    atomic.Bool // it is in Exchange.down
 	reconnect reconnect
 
-	reassembles atomic.Bool // by its last frame
-	fragmenting sync.Mutex  // taken before mu
+	fragmenting sync.Mutex // taken before mu
 	reassembly  reassembly
 
 	mu    sync.Mutex
@@ -58,7 +57,7 @@ func (c *chunk) counted() int {
 
 func (p *peer) put(g Group, m *raftpb.Message, splice bool) bool {
 	lane, size := laneOf(m), sizeOf(m)
-	if size > wholeMax && p.reassembles.Load() {
+	if size > wholeMax {
 		return p.putFragments(g, m, size)
 	}
 	copied := size

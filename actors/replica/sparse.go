@@ -19,8 +19,8 @@ import (
 //   - A follower may drop one. Raft recovers from that as from any lost message.
 
 const (
-	// acceptsSparse is the Context of a MsgAppResp from a follower that is catching up. Earlier
-	// releases neither send nor read it, and get every entry.
+	// acceptsSparse is the Context of a MsgAppResp from a follower that is catching up. Without
+	// it, a follower gets every entry.
 	acceptsSparse = "s"
 	// sparseBytes bounds a sparse append. It exceeds messageBytes because only one is in flight.
 	sparseBytes = 1 << 20

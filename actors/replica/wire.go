@@ -77,12 +77,14 @@ const (
 	groupBytes      = len(Group{})
 )
 
+// takesFragments is a flag of every head. A receiver may withhold large messages from a sender without it.
+const takesFragments = 8
+
 // head begins a frame.
 type head struct {
 	aware           bool // the sender's members know that its store has less than it had
 	settled         bool // the cluster knows the sender's store
 	note            bool // no messages follow: the rest says how far the receiver's store was once
-	reassembles     bool // the sender takes fragments; put always says so
 	fragment        bool // a part of one message follows
 	store, sequence uint64
 	opened          uint64 // the sequence when the store was opened
@@ -90,7 +92,7 @@ type head struct {
 }
 
 func (h *head) put(b []byte) {
-	b[0], b[1], b[2], b[3] = 'S', 'X', frameVersion, 8
+	b[0], b[1], b[2], b[3] = 'S', 'X', frameVersion, takesFragments
 	if h.fragment {
 		b[2] = fragmentVersion
 	}
@@ -116,7 +118,7 @@ func readHead(b []byte) (h head, rest []byte, err error) {
 		return h, nil, fmt.Errorf("%w: version %d", errFrame, b[2])
 	}
 	h.aware, h.settled, h.note = b[3]&1 != 0, b[3]&2 != 0, b[3]&4 != 0
-	h.reassembles, h.fragment = b[3]&8 != 0, b[2] == fragmentVersion
+	h.fragment = b[2] == fragmentVersion
 	for i, to := range [...]*uint64{&h.store, &h.sequence, &h.opened, &h.session} {
 		*to = binary.BigEndian.Uint64(b[4+8*i:])
 	}
@@ -134,8 +136,7 @@ const (
 	hasSnapshot
 	hasEntries
 	isReject
-	// isRepair makes a msgWake a MsgRepair. Earlier releases ignore the flag, whereas an unknown
-	// kind would make them drop the rest of the frame.
+	// isRepair makes a msgWake a MsgRepair.
 	isRepair
 )
 

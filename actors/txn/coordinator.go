@@ -188,10 +188,7 @@ func (c *Coordinator) load(key []byte, s stored, gapEnd record.Offset) error {
 	if err != nil {
 		return err
 	}
-	if v.state == PrepareCommit && v.history.decided == 0 { // an earlier release has decided, or the epoch was bumped
-		v.history.decided = v.updated
-	}
-	s.aborts.complete(&v)
+	v.upgrade(&s.aborts)
 	v.fenced = v.fenced || s.at < gapEnd
 	c.txns[id] = &transaction{id: id, value: v.later(-c.ahead), stale: s.at < gapEnd, lostEpochs: s.initAt < gapEnd, slot: -1}
 	return nil

@@ -10,7 +10,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// tagHistory is a field of the stored value, which earlier releases skip.
+// tagHistory is a tagged field of the stored value.
 const tagHistory = 1002
 
 // history tells apart the transactions of one producer epoch, for partitions that lose markers.

@@ -28,7 +28,7 @@ const (
 )
 
 const (
-	// tagImported is a field of the stored value, which earlier releases skip.
+	// tagImported is a tagged field of the stored value.
 	tagImported = 1001
 	// placeholderTimeoutMillis is never used: a producer sets its own before it begins a transaction.
 	placeholderTimeoutMillis = 60_000

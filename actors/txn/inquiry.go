@@ -96,7 +96,6 @@ func (x *inquiry) refusal(c *Coordinator) (code int16, cause error) {
 			// Java, librdkafka and franz-go abort on this code, and go on with a new epoch.
 			return kerr.UnknownProducerID.Code, r.Err
 		case r.Err == nil, final(r.Err): // a partition that is deleted or a mirror takes no marker either
-		case errors.Is(r.Err, partitionlog.ErrInvalid): // its leader runs an earlier release
 		default:
 			code, cause = kerr.ConcurrentTransactions.Code, r.Err
 		}

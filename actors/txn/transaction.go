@@ -120,10 +120,10 @@ func (v *value) with(list []Partition) []Partition {
 // the answer, could not ask again.
 const tagLastEpoch = 1000
 
-// tagFenced is an empty field, which earlier releases skip.
+// tagFenced is an empty tagged field, for value.fenced.
 const tagFenced = 1003
 
-// tagFirsts is a field that earlier releases skip.
+// tagFirsts is a tagged field of the stored value.
 const tagFirsts = 1004
 
 const keyVersion = 0

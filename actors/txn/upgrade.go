@@ -4,6 +4,14 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/producers"
 )
 
+// upgrade fills in the history that a stored value lacks.
+func (v *value) upgrade(aborts *earlierAborts) {
+	if v.state == PrepareCommit && v.history.decided == 0 { // an earlier release has decided, or the epoch was bumped
+		v.history.decided = v.updated
+	}
+	aborts.complete(v)
+}
+
 // earlierAborts finds in the log when one producer epoch last aborted in each partition. That stands
 // in for the offsets of history.aborts, which earlier releases do not store.
 type earlierAborts struct {

@@ -52,7 +52,7 @@ func apiVersions(r *request) {
 }
 
 // incompleteTarget reports whether req names a cluster without a node, or the reverse. Node 0
-// without a cluster passes, unlike in Kafka: the links and commands of earlier releases send it.
+// without a cluster passes, unlike in Kafka: a franz-go request that is built without its defaults has it.
 func incompleteTarget(req *kmsg.ApiVersionsRequest) bool {
 	if req.ClusterID == nil {
 		return req.NodeID > 0

@@ -61,7 +61,7 @@ type idBlock struct {
 	fetching  sync.Mutex // by one at a time
 }
 
-// dropBelow discards a block from before a generation or an upgrade, whose ids another cluster may have given out.
+// dropBelow discards a block from before a generation or a change of range, whose ids another cluster may have given out.
 func (b *idBlock) dropBelow(least int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

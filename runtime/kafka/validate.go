@@ -36,7 +36,7 @@ func (p *produce) prepare(w *producer.Write, flush func()) error {
 	config := ref.Config()
 	// A transaction is safe: its coordinator knows whose id it is.
 	if id := b.ProducerID(); 0 <= id && id < config.AmbiguousProducerIDs && !b.Transactional() {
-		why := fmt.Sprintf("producer id %d may also be another's, from the source of this promoted topic or an earlier release; once all nodes are upgraded, restart the producer", id)
+		why := fmt.Sprintf("producer id %d may also be another's, from the source of this promoted topic or from this cluster; restart the producer", id)
 		return &refusedBatch{kerr.PolicyViolation, why}
 	}
 	if len(b) > config.MaxMessageBytes {

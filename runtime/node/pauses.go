@@ -2,11 +2,8 @@ package node
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicehq/sluice/actors/controller"
 )
@@ -56,10 +53,7 @@ func (s sharedPauses) Save(agent string, value []byte) error {
 	ctx, stop := while(ctx, s.cluster.env.Log, s.cluster.leased)
 	defer stop()
 	for _, a := range instances {
-		err := s.cluster.Broker().Catalog.Controller().SetPauses(ctx, a, string(value))
-		if errors.Is(err, kerr.InvalidRequest) {
-			s.cluster.env.Log.Warn("the controller runs an older release: this pause or resume holds only on this node", "agent", agent)
-		} else if err != nil {
+		if err := s.cluster.Broker().Catalog.Controller().SetPauses(ctx, a, string(value)); err != nil {
 			return err
 		}
 	}

@@ -66,7 +66,7 @@ func (sec *nodeSecurity) storeInitialUsers(ctx context.Context, ref controller.R
 	defer cancel()
 	results, err := ref.AlterUsers(limited, controller.AlterUsers{Users: users, Seed: rand.Text(), DecoyKey: rand.Text()})
 	if err != nil && ctx.Err() == nil && sec.config.Cluster.On() {
-		// Refusing to start would stall a rolling upgrade whose controller is of an earlier release.
+		// An election may outlast the timeout, and refusing to start would take away one more voter.
 		log.Error("cannot store the initial users; the next node that starts with the file tries again", "err", err)
 		return nil
 	}

@@ -33,7 +33,7 @@ const (
 const PeakWindow = time.Minute
 
 // Peak is how many offsets a partition gave to records in its busiest PeakWindow. It is at least 1,
-// or 0 if it is unknown, as with an earlier release.
+// or 0 if it is unknown.
 type Peak int64
 
 // PeakOf is the Peak to assume for so many offsets that nobody has timed: they may have come at

@@ -41,7 +41,7 @@ type Generation struct {
 	CaughtUp time.Time `json:"caughtUp,omitzero"`
 	// FirstVersion is the least version of a topology that is deployed in it.
 	FirstVersion int `json:"firstVersion,omitempty"`
-	// Takeover says that it has made another site the primary. Earlier releases do not set it.
+	// Takeover says that it has made another site the primary. Without it, that is unknown; see Cause.ByStandby.
 	Takeover bool `json:"takeover,omitempty"`
 }
 
@@ -62,7 +62,7 @@ func (g Generation) Micros() int64 {
 }
 
 // Lineage is a generation and its ancestors, the oldest first. It is never changed in place.
-// An empty one is unknown, as that of an earlier release.
+// An empty one is unknown.
 type Lineage []Generation
 
 // generationsMax bounds a Lineage. Beyond it the oldest but the first are forgotten.

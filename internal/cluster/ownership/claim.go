@@ -19,7 +19,7 @@ import (
 
 // Claim is what a copy of a cluster says of itself. Of two claims, at most one supersedes the other.
 type Claim struct {
-	// Lineage is empty in the store of an earlier release.
+	// Lineage is empty if it is unknown.
 	Lineage lineage.Lineage `json:"lineage"`
 	// Standby says that it follows a primary, and so owns only its directory.
 	Standby bool `json:"standby,omitempty"`
@@ -68,7 +68,7 @@ func (c Claim) Supersedes(other Claim) bool {
 	}
 	// Between sites a restore does not count, or an old backup would win.
 	takeover := LastTakeover(c.Lineage)
-	if inStore && !takeover.Takeover { // an earlier release has let both go on, and an upgrade stops neither
+	if inStore && !takeover.Takeover { // without a recorded takeover both sites may be in use, so neither is stopped
 		return false
 	}
 	return c.Competes(other) && takeover.Began.After(LastTakeover(other.Lineage).Began)

@@ -62,13 +62,8 @@ func (g *Group) places() kadm.TopicsSet {
 	return all
 }
 
-// Measure sets the lag of each partition of the group's topics, and the total. Without a
+// MeasureIn sets the lag of each partition of the group's topics, and the total. Without a
 // committed offset it counts from the start of the partition.
-func (g *Group) Measure(starts, ends kadm.ListedOffsets) {
-	g.MeasureIn(Bounds{Starts: starts, Ends: ends})
-}
-
-// MeasureIn is Measure for partitions that may have offset gaps.
 func (g *Group) MeasureIn(b Bounds) {
 	places := g.places()
 	for topic := range places {

@@ -28,7 +28,7 @@ func DescribeOrigins(ctx context.Context, client kmsg.Requestor, topics []string
 	}
 	for _, topic := range copies {
 		h, answered := whole[topic]
-		if !answered { // by another broker, of an earlier release
+		if !answered { // the zero History would say that the topic was never scaled
 			h = unknown
 		}
 		histories[topic] = h

@@ -10,8 +10,7 @@ import (
 	"slices"
 )
 
-// Copy describes the log that a link has last made of a topic. It is zero for other topics, and
-// from a broker of an earlier release.
+// Copy describes the log that a link has last made of a topic. It is zero for other topics.
 type Copy struct {
 	// Created tells the copies of a topic apart.
 	Created int64 `json:"created,omitempty"`
@@ -51,7 +50,7 @@ func (c Copy) Again() bool { return len(c.SourceEnds) > 0 }
 // lies in the source's present log has not lived through the deletion: a standby gets those at a failover.
 func (c Copy) AgainFor(created int64) bool { return c.Again() && created != c.SourceCopy }
 
-// First is the copy that a position of an earlier release must be taken to lie in.
+// First is the copy that a position which names no copy must be taken to lie in.
 func (c Copy) First() (created int64) {
 	for _, e := range c.Earlier {
 		if !e.Rehearsal {

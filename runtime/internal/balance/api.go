@@ -25,7 +25,7 @@ const (
 var (
 	// ErrRefused is an invalid request.
 	ErrRefused = errors.New("cannot balance")
-	// ErrUnsupported says that a node may be of a release that only balances counts.
+	// ErrUnsupported says that the node measures no load.
 	ErrUnsupported = errors.New("cannot balance bytes and traffic")
 )
 

@@ -17,7 +17,7 @@ import (
 
 const (
 	recordZnode = "sluice-cluster"
-	// leaderZnode is ephemeral. Its holder ends a gathering; brokers of earlier releases hold it while they run.
+	// leaderZnode is ephemeral. Its holder ends a gathering.
 	leaderZnode = "sluice-broker"
 )
 

@@ -28,7 +28,7 @@ func Reword(cause error, format string, args ...any) error {
 func Invalid(format string, args ...any) error { return Reword(kerr.InvalidRequest, format, args...) }
 
 // ErrRefused is a connection that another node closed before it answered anything.
-var ErrRefused = errors.New("a node closed the connection: it is starting or stopping, or runs an older version")
+var ErrRefused = errors.New("a node closed the connection: it is starting or stopping")
 
 // Explain replaces the client library's guess that TLS or SASL is missing, which these
 // connections never use, with ErrRefused.

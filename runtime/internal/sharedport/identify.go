@@ -22,8 +22,6 @@ const (
 
 const (
 	tlsHandshake = 22 // the type of a TLS record
-	// extensionSCT is in every ClientHello of Go, and by default in none of Java or OpenSSL.
-	extensionSCT = 18
 	// helloMax bounds a ClientHello, in bytes.
 	helloMax = 32 << 10
 )
@@ -58,10 +56,9 @@ func identifyHello(conn net.Conn) (who caller, err error) {
 	return who, err
 }
 
-// senderOf decides before the handshake, as nodes and clients have different TLS settings. Nodes
-// of earlier releases and Kafka's clients both name no protocol, but only the former are written in Go.
+// senderOf decides before the handshake, as nodes and clients have different TLS settings.
 func senderOf(hello *tls.ClientHelloInfo) caller {
-	if slices.Contains(hello.SupportedProtos, alpn.Node) || len(hello.SupportedProtos) == 0 && slices.Contains(hello.Extensions, extensionSCT) {
+	if slices.Contains(hello.SupportedProtos, alpn.Node) || isUnnamedNode(hello) {
 		return node
 	}
 	return secureClient

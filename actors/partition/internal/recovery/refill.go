@@ -25,8 +25,6 @@ import (
 //	request  Reject: the log is offline. Index and LogTerm: Outage.promised, if known.
 //	         Commit: the bytes that it has room for.
 //	answer   Commit: the size of the answering replica. Index: 1 if it covers the log, whoever leads.
-//
-// A leader of an earlier release answers as it does for damage.
 
 const (
 	// offlineGrace lets other nodes notice the disks that have failed at the same moment.
@@ -208,8 +206,6 @@ func (p *Refiller) askToRefill(o *Outage) (bytes int64, err error) {
 		return 0, errNoRoom
 	case err != nil:
 		return 0, err
-	case answer.GetCommit() == 0: // an earlier release does not say
-		return p.Replica.Size(), nil
 	}
 	return int64(answer.GetCommit()), nil
 }

@@ -17,8 +17,8 @@ import (
 )
 
 // Tag is a tagged field of a partition in ListOffsets, far from the numbers that Kafka assigns. In a
-// request it has a Query, and in the response an offsetgap.List. Apache Kafka and
-// earlier releases ignore it, and so have no gaps.
+// request it has a Query, and in the response an offsetgap.List. Apache Kafka
+// ignores it, and so has no gaps.
 const Tag = 0x5347
 
 const timeout = 10 * time.Second

@@ -123,7 +123,7 @@ func (t topic) askLeader(ctx context.Context, caller httpauth.Caller, path strin
 				return nil, err
 			}
 			if response.Header.Get("Content-Type") != schema.ContentType {
-				return nil, errors.Join(fmt.Errorf("node %s leads topic %s, and runs an older version", m.Name, registry.Topic), response.Body.Close())
+				return nil, errors.Join(fmt.Errorf("node %s leads topic %s, but has answered %s", m.Name, registry.Topic, response.Status), response.Body.Close())
 			}
 			return schema.ReadAnswer(response)
 		}
@@ -134,7 +134,7 @@ func (t topic) askLeader(ctx context.Context, caller httpauth.Caller, path strin
 // position is the next offset to read in one incarnation of the topic.
 type position struct {
 	TopicID [16]byte
-	// Created distinguishes a topic that a link has cut, or copied again under its id; 0 from an earlier release.
+	// Created distinguishes a topic that a link has cut, or copied again under its id.
 	Created record.Offset
 	Offset  record.Offset
 }

@@ -76,7 +76,7 @@ func (s *Server) setVersions(p security.Props) error {
 		}
 	}
 	if !s.keepVersions(slices.Contains(enabled, "TLSv1.2"), slices.Contains(enabled, "TLSv1.3")) {
-		return fmt.Errorf("%s enables neither TLSv1.2 nor TLSv1.3; older versions are not supported", name)
+		return fmt.Errorf("%s enables neither TLSv1.2 nor TLSv1.3; no other protocol is supported", name)
 	}
 	return nil
 }
