@@ -3,8 +3,6 @@ package admin
 import (
 	"context"
 	"fmt"
-
-	"github.com/sluicehq/sluice/runtime/internal/balance"
 )
 
 // Move is a partition with where it is, and where it shall be.
@@ -50,29 +48,6 @@ type Unfence struct {
 	Force bool `json:"force,omitempty"`
 }
 
-type (
-	// BalanceOptions are the settings of a balance.
-	BalanceOptions = balance.BalanceOptions
-	// BalancePlan is what a balance would do.
-	BalancePlan = balance.BalancePlan
-	// BalanceStarted answers the start of a balance.
-	BalanceStarted = balance.BalanceStarted
-	// BalanceStatus is how far a balance has come.
-	BalanceStatus = balance.BalanceStatus
-)
-
-// States of a balance, and the defaults and limits of its options.
-const (
-	BalanceRunning    = balance.Running
-	BalanceDone       = balance.Done
-	BalanceIncomplete = balance.Incomplete
-
-	BalanceTolerancePercent    = balance.DefaultTolerancePercent
-	BalanceTolerancePercentMax = balance.TolerancePercentMax
-	BalanceMaxMoves            = balance.DefaultMaxMoves
-	BalanceMaxMovesMax         = balance.MaxMovesMax
-)
-
 // Drain has a node hand over what it leads; see DrainNode.
 func (c *Client) Drain(ctx context.Context, d DrainNode) error {
 	return c.command(ctx, "/api/v1/cluster/drain", d)
@@ -96,26 +71,6 @@ func (c *Client) ScaleReplicas(ctx context.Context, q ScaleReplicas) error {
 // Throttle sets the rate of all reassignments, also of those under way.
 func (c *Client) Throttle(ctx context.Context, t Throttle) error {
 	return c.command(ctx, "/api/v1/cluster/throttle", t)
-}
-
-// PlanBalance says what StartBalance would do.
-func (c *Client) PlanBalance(ctx context.Context, o BalanceOptions) (BalancePlan, error) {
-	return post[BalancePlan](ctx, c, "/api/v1/cluster/balance/plan", o)
-}
-
-// StartBalance begins to even out bytes, traffic and counts, or changes the options of a running balance.
-func (c *Client) StartBalance(ctx context.Context, o BalanceOptions) (BalanceStarted, error) {
-	return post[BalanceStarted](ctx, c, "/api/v1/cluster/balance/start", o)
-}
-
-// CancelBalance begins to end the running balance, if there is one, and returns the status before that.
-func (c *Client) CancelBalance(ctx context.Context) (BalanceStatus, error) {
-	return post[BalanceStatus](ctx, c, "/api/v1/cluster/balance/cancel", struct{}{})
-}
-
-// BalanceStatus describes the running or last balance.
-func (c *Client) BalanceStatus(ctx context.Context) (BalanceStatus, error) {
-	return get[BalanceStatus](ctx, c, "/api/v1/cluster/balance/status")
 }
 
 // Unfence lifts the cluster's fence, if it has one, and returns the generation in which it goes on.

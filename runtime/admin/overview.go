@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
-	"github.com/sluicehq/sluice/runtime/internal/fleet"
 )
 
 // Overview is the whole cluster with its rates, whichever node is asked.
@@ -39,7 +38,7 @@ type Overview struct {
 	Edges      []FlowEdge    `json:"edges"`
 	Moves      []MoveState   `json:"moves"`
 
-	Fleet *fleet.FleetTotals `json:"fleet,omitempty"`
+	Fleet *FleetTotals `json:"fleet,omitempty"`
 }
 
 // ClusterTotals count everything, whatever an Overview leaves out. Internal topics count only

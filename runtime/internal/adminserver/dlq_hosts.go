@@ -43,7 +43,7 @@ func hostsToAsk(hosts []admin.FleetHost, leftOut map[string]string) []string {
 	for _, h := range hosts {
 		switch {
 		case h.DeadLetters == 0:
-		case h.State == fleet.Connected:
+		case h.State == admin.HostConnected:
 			connected = append(connected, h.Name)
 		default:
 			away = append(away, h.Name)

@@ -5,14 +5,13 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/runtime/admin"
-	"github.com/sluicehq/sluice/runtime/internal/fleet"
 )
 
 func TestHostsThatAreAwayKeepNoOtherFromBeingAsked(t *testing.T) {
 	var hosts []admin.FleetHost
-	for _, state := range []string{fleet.Silent, fleet.Connected} {
+	for _, state := range []string{admin.HostSilent, admin.HostConnected} {
 		for i := range dlqHostsMax + 2 {
-			hosts = append(hosts, admin.FleetHost{Name: fmt.Sprint(state, i), State: state, HostSummary: fleet.HostSummary{DeadLetters: int64(i)}})
+			hosts = append(hosts, admin.FleetHost{Name: fmt.Sprint(state, i), State: state, HostSummary: admin.HostSummary{DeadLetters: int64(i)}})
 		}
 	}
 	leftOut := map[string]string{}

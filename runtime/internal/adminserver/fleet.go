@@ -68,7 +68,7 @@ func (f fleetAPI) view(w http.ResponseWriter, r *http.Request) {
 	case f.service == nil:
 		answer(w, http.StatusOK, admin.Fleet{Hosts: []admin.FleetHost{}, Rollouts: []admin.FleetRollout{}})
 	case f.available(w):
-		answer(w, http.StatusOK, f.service.View(r.Context(), fleet.Query{Name: query.Get("name"), Topology: query.Get("topology"), Selector: selector}))
+		answer(w, http.StatusOK, f.service.View(r.Context(), fleet.Query{Name: query.Get("name"), Topology: query.Get("topology"), Selector: selector}).Fleet)
 	}
 }
 

@@ -43,17 +43,17 @@ func (fleetAPI) Describe(chan<- *prometheus.Desc) {}
 // Collect counts the hosts of all nodes.
 func (f fleetAPI) Collect(to chan<- prometheus.Metric) {
 	if f.service != nil && f.service.Enabled() {
-		meter{to: to}.fleet(new(f.service.View(f.closing, fleet.Query{})))
+		meter{to: to}.fleet(new(f.service.View(f.closing, fleet.Query{}).Fleet))
 	}
 }
 
 func (m meter) fleet(f *admin.Fleet) {
 	t, s := f.Totals, fleet.StatsOf(f)
-	m.gauge(fleetHosts, float64(t.Connected), fleet.Connected)
-	m.gauge(fleetHosts, float64(t.Hosts-t.Connected-t.Silent-t.Stopped-t.Left), fleet.Disconnected)
-	m.gauge(fleetHosts, float64(t.Silent), fleet.Silent)
-	m.gauge(fleetHosts, float64(t.Stopped), fleet.Stopped)
-	m.gauge(fleetHosts, float64(t.Left), fleet.Left)
+	m.gauge(fleetHosts, float64(t.Connected), admin.HostConnected)
+	m.gauge(fleetHosts, float64(t.Hosts-t.Connected-t.Silent-t.Stopped-t.Left), admin.HostDisconnected)
+	m.gauge(fleetHosts, float64(t.Silent), admin.HostSilent)
+	m.gauge(fleetHosts, float64(t.Stopped), admin.HostStopped)
+	m.gauge(fleetHosts, float64(t.Left), admin.HostLeft)
 	m.gauge(fleetFailing, float64(t.Failing))
 	for _, cause := range fleet.HostCauses {
 		m.gauge(fleetProblems, float64(s.Causes[cause]), cause)
@@ -63,8 +63,8 @@ func (m meter) fleet(f *admin.Fleet) {
 	m.gauge(fleetHeld, float64(f.Ledger.Held))
 	m.gauge(fleetLetters, float64(s.DeadLetters))
 	m.gauge(fleetStranded, float64(s.Undeployed), "undeployed")
-	m.gauge(fleetStranded, float64(s.OnStopped), fleet.Stopped)
-	m.gauge(fleetStranded, float64(s.OnLeft), fleet.Left)
+	m.gauge(fleetStranded, float64(s.OnStopped), admin.HostStopped)
+	m.gauge(fleetStranded, float64(s.OnLeft), admin.HostLeft)
 	m.gauge(fleetUnread, float64(s.UnreadBytes))
 	m.gauge(fleetLeftUnread, float64(s.UnreadOnLeft))
 	m.gauge(fleetUnaccounted, s.Unaccounted)

@@ -18,12 +18,12 @@ import (
 
 // scrapeFleet returns the samples of a fleet with n connected hosts, and one that has left.
 func scrapeFleet(n int) (samples []string) {
-	f := admin.Fleet{Totals: fleet.FleetTotals{Hosts: n + 1, Connected: n, Left: 1}, Removed: fleet.RemovedHosts{Hosts: 2, Stayed: 30, DeadLetters: 4}}
+	f := admin.Fleet{Totals: admin.FleetTotals{Hosts: n + 1, Connected: n, Left: 1}, Removed: admin.RemovedHosts{Hosts: 2, Stayed: 30, DeadLetters: 4}}
 	for i := range n {
-		stats := fleet.HostStats{Fill: 0.9, Causes: []string{fleet.CauseDeadLetterQueueFull}}
-		f.Hosts = append(f.Hosts, admin.FleetHost{Name: fmt.Sprint(i), State: fleet.Connected, HostSummary: fleet.HostSummary{DeadLetters: 2, Stranded: 3, UnreadBytes: 100, HostStats: stats}})
+		stats := admin.HostStats{Fill: 0.9, Causes: []string{fleet.CauseDeadLetterQueueFull}}
+		f.Hosts = append(f.Hosts, admin.FleetHost{Name: fmt.Sprint(i), State: admin.HostConnected, HostSummary: admin.HostSummary{DeadLetters: 2, Stranded: 3, UnreadBytes: 100, HostStats: stats}})
 	}
-	left := admin.FleetHost{State: fleet.Left}
+	left := admin.FleetHost{State: admin.HostLeft}
 	left.Ledger.Held = 77
 	f.Hosts = append(f.Hosts, left)
 	r := prometheus.NewRegistry()

@@ -9,17 +9,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"time"
 
-	"github.com/sluicehq/sluice/runtime/internal/balance/planner"
-)
-
-// The defaults and limits of BalanceOptions.
-const (
-	DefaultTolerancePercent = 10
-	DefaultMaxMoves         = 5
-	TolerancePercentMax     = 100
-	MaxMovesMax             = 100
+	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 var (
@@ -29,89 +20,25 @@ var (
 	ErrUnsupported = errors.New("cannot balance bytes and traffic")
 )
 
-// BalanceOptions are the settings of a balance. One that is zero has its default, or keeps its
-// value in a balance that is running.
-type BalanceOptions struct {
-	TolerancePercent int `json:"tolerancePercent,omitempty"`
-	MaxMoves         int `json:"maxMoves,omitempty"`
-	// ThrottleBytesPerSecond replaces the cluster's throttle for these moves; a rate of 0 is no limit.
-	ThrottleBytesPerSecond *int64 `json:"throttleBytesPerSecond,omitempty"`
-}
-
-func (o BalanceOptions) check() error {
+func checkOptions(o admin.BalanceOptions) error {
 	switch {
-	case o.TolerancePercent < 0 || o.TolerancePercent > TolerancePercentMax:
-		return fmt.Errorf("%w: tolerancePercent is %d; want 1 to %d", ErrRefused, o.TolerancePercent, TolerancePercentMax)
-	case o.MaxMoves < 0 || o.MaxMoves > MaxMovesMax:
-		return fmt.Errorf("%w: maxMoves is %d; want 1 to %d", ErrRefused, o.MaxMoves, MaxMovesMax)
+	case o.TolerancePercent < 0 || o.TolerancePercent > admin.BalanceTolerancePercentMax:
+		return fmt.Errorf("%w: tolerancePercent is %d; want 1 to %d", ErrRefused, o.TolerancePercent, admin.BalanceTolerancePercentMax)
+	case o.MaxMoves < 0 || o.MaxMoves > admin.BalanceMaxMovesMax:
+		return fmt.Errorf("%w: maxMoves is %d; want 1 to %d", ErrRefused, o.MaxMoves, admin.BalanceMaxMovesMax)
 	case o.ThrottleBytesPerSecond != nil && *o.ThrottleBytesPerSecond < 0:
 		return fmt.Errorf("%w: throttleBytesPerSecond is negative; want a rate, or 0 for no limit", ErrRefused)
 	}
 	return nil
 }
 
-var defaults = BalanceOptions{TolerancePercent: DefaultTolerancePercent, MaxMoves: DefaultMaxMoves}
+var defaults = admin.BalanceOptions{TolerancePercent: admin.BalanceTolerancePercent, MaxMoves: admin.BalanceMaxMoves}
 
-// or fills in what o leaves out.
-func (o BalanceOptions) or(other BalanceOptions) BalanceOptions {
-	return BalanceOptions{
+// optionsOr fills in what o leaves out.
+func optionsOr(o, other admin.BalanceOptions) admin.BalanceOptions {
+	return admin.BalanceOptions{
 		TolerancePercent:       cmp.Or(o.TolerancePercent, other.TolerancePercent),
 		MaxMoves:               cmp.Or(o.MaxMoves, other.MaxMoves),
 		ThrottleBytesPerSecond: cmp.Or(o.ThrottleBytesPerSecond, other.ThrottleBytesPerSecond),
 	}
-}
-
-// BalancePlan is what a balance would do now.
-type BalancePlan struct {
-	Nodes []planner.NodePlan    `json:"nodes"`
-	Moves []planner.PlannedMove `json:"moves"`
-	// DiskMoves are planned again when Moves are done.
-	DiskMoves        []planner.DiskMove `json:"diskMoves,omitempty"`
-	CopyBytes        int64              `json:"copyBytes"`
-	TolerancePercent int                `json:"tolerancePercent"`
-	// Warnings say what is left out, and what no move can even out.
-	Warnings []string `json:"warnings,omitempty"`
-	// Obstacle is the lack of space that keeps the moves from being enough.
-	Obstacle string `json:"obstacle,omitempty"`
-}
-
-// The states of a balance.
-const (
-	None       = "none"
-	Running    = "running"
-	Done       = "done"
-	Incomplete = "incomplete"
-	Cancelled  = "cancelled"
-)
-
-// BalanceProgress is how far the running or last balance has come.
-type BalanceProgress struct {
-	// Number counts the balances of the cluster.
-	Number  int            `json:"number"`
-	State   string         `json:"state"`
-	Started time.Time      `json:"started,omitzero"`
-	Options BalanceOptions `json:"options"`
-	// Reason says why it waits, or is incomplete.
-	Reason   string   `json:"reason,omitempty"`
-	Warnings []string `json:"warnings,omitempty"`
-	// Moved counts the partitions that are done, of Planned.
-	Moved        int   `json:"moved"`
-	Planned      int   `json:"planned"`
-	CopiedBytes  int64 `json:"copiedBytes"`
-	PlannedBytes int64 `json:"plannedBytes"`
-}
-
-// BalanceStatus is a balance with the moves that are copying records. CopiedBytes leaves those out.
-type BalanceStatus struct {
-	BalanceProgress
-	// ThrottleBytesPerSecond is its own or else the cluster's; 0: none.
-	ThrottleBytesPerSecond int64                 `json:"throttleBytesPerSecond,omitempty"`
-	Copying                []planner.PlannedMove `json:"copying,omitempty"`
-}
-
-// BalanceStarted is the answer to a start.
-type BalanceStarted struct {
-	// Plan is nil if a balance was running already.
-	Plan   *BalancePlan  `json:"plan,omitempty"`
-	Status BalanceStatus `json:"status"`
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/kafka/brokerid"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/balance/planner"
 )
 
@@ -25,7 +26,7 @@ const (
 // job is the stored state of a balance. A move is stored in Active before it is started, and each
 // step reads its phase off the metadata. So any node can continue, and a repeated step does no harm.
 type job struct {
-	BalanceProgress
+	admin.BalanceProgress
 	// Nodes take part. No move starts while one of them is unavailable.
 	Nodes  []int32 `json:"nodes,omitempty"`
 	Active []move  `json:"active,omitempty"`
@@ -78,11 +79,11 @@ func (j *job) adopt(p plan) {
 	hasWork := len(p.moves)+len(p.DiskMoves) > 0 || p.provisional
 	switch {
 	case !hasWork && p.shortfall() != "":
-		j.end(Incomplete, p.shortfall())
+		j.end(admin.BalanceIncomplete, p.shortfall())
 	case !hasWork:
-		j.end(Done, "")
+		j.end(admin.BalanceDone, "")
 	case j.Retries > retriesMax:
-		j.end(Incomplete, j.Failure)
+		j.end(admin.BalanceIncomplete, j.Failure)
 	default:
 		j.adoptMoves(p)
 	}
@@ -115,8 +116,8 @@ func (j *job) end(state, reason string) {
 func (j *job) idle() bool { return len(j.Active)+len(j.DiskMoves) == 0 && j.Next >= len(j.queue) }
 
 // rejoin is a start while the job runs. Nodes may have come or gone since its plan.
-func (j *job) rejoin(options BalanceOptions, v view) {
-	j.Options = options.or(j.Options)
+func (j *job) rejoin(options admin.BalanceOptions, v view) {
+	j.Options = optionsOr(options, j.Options)
 	j.Replan = true
 	if j.awaitedNode(v) != "" {
 		j.Next = len(j.queue)
@@ -142,7 +143,7 @@ func (j *job) step(v view, now time.Time) (needsPlan bool) {
 	}
 	if j.Cancelling {
 		if len(j.Active) == 0 {
-			j.end(Cancelled, j.Reason)
+			j.end(admin.BalanceCancelled, j.Reason)
 		}
 		return false
 	}
@@ -152,7 +153,7 @@ func (j *job) step(v view, now time.Time) (needsPlan bool) {
 		j.Next++
 	}
 	if j.idle() && !j.DisksDue && !j.Replan && j.Failure == "" {
-		j.end(Done, "")
+		j.end(admin.BalanceDone, "")
 		return false
 	}
 	return j.idle() && j.Reason == ""
@@ -230,8 +231,8 @@ func (j *job) admits(next move, v view, now time.Time) bool {
 
 func (j *job) throttle(v view) int64 { return *cmp.Or(j.Options.ThrottleBytesPerSecond, &v.throttle) }
 
-func (j *job) status(v view) BalanceStatus {
-	s := BalanceStatus{BalanceProgress: j.BalanceProgress, ThrottleBytesPerSecond: j.throttle(v)}
+func (j *job) status(v view) admin.BalanceStatus {
+	s := admin.BalanceStatus{BalanceProgress: j.BalanceProgress, ThrottleBytesPerSecond: j.throttle(v)}
 	for _, m := range j.Active {
 		if m.copies() {
 			s.Copying = append(s.Copying, m.PlannedMove)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/balance/planner"
 )
 
@@ -28,7 +29,7 @@ var (
 
 func newWorld(t *testing.T, moves int32) *world {
 	w := &world{t: t, job: new(job), now: time.Unix(1, 0), partitions: map[int32]partitionState{}}
-	w.State, w.Options = Running, BalanceOptions{MaxMoves: 2, ThrottleBytesPerSecond: new(int64(1000))}
+	w.State, w.Options = admin.BalanceRunning, admin.BalanceOptions{MaxMoves: 2, ThrottleBytesPerSecond: new(int64(1000))}
 	w.view = view{unavailable: map[int32]string{}, full: map[int32]bool{}, partition: func(key partitionKey) (partitionState, bool) {
 		p, ok := w.partitions[key.Index]
 		return p, ok
@@ -67,20 +68,20 @@ func (w *world) expectStep(state string, active ...int32) (needsPlan bool) {
 
 func (w *world) expectReplan() {
 	w.t.Helper()
-	if !w.expectStep(Running) {
+	if !w.expectStep(admin.BalanceRunning) {
 		w.t.Fatalf("%s asks for no new plan", encode(w.job))
 	}
 }
 
 func TestAFewMovesRunAtATimeUntilTheirLeadersLead(t *testing.T) {
 	w := newWorld(t, 3)
-	w.expectStep(Running, 0, 1)
+	w.expectStep(admin.BalanceRunning, 0, 1)
 	w.partitions[0], w.partitions[1] = underWay, arrived
-	w.expectStep(Running, 0, 2)
+	w.expectStep(admin.BalanceRunning, 0, 2)
 	w.partitions[0], w.partitions[2] = arrived, partitionState{replicas: []int32{2}, leader: -1}
-	w.expectStep(Running, 2)
+	w.expectStep(admin.BalanceRunning, 2)
 	w.partitions[2] = arrived
-	w.expectStep(Done)
+	w.expectStep(admin.BalanceDone)
 	if w.Moved != 3 || w.CopiedBytes != 30 {
 		t.Errorf("moved %d partitions and %d bytes, want 3 and 30", w.Moved, w.CopiedBytes)
 	}
@@ -89,9 +90,9 @@ func TestAFewMovesRunAtATimeUntilTheirLeadersLead(t *testing.T) {
 func TestBusyPartitionsDoNotShareALowThrottle(t *testing.T) {
 	w := newWorld(t, 2)
 	w.Options.ThrottleBytesPerSecond = new(int64(150))
-	w.expectStep(Running, 0)
-	w.rejoin(BalanceOptions{ThrottleBytesPerSecond: new(int64(0))}, w.view)
-	w.expectStep(Running, 0, 1)
+	w.expectStep(admin.BalanceRunning, 0)
+	w.rejoin(admin.BalanceOptions{ThrottleBytesPerSecond: new(int64(0))}, w.view)
+	w.expectStep(admin.BalanceRunning, 0, 1)
 }
 
 func TestAFailedMoveLeadsToANewPlan(t *testing.T) {
@@ -102,7 +103,7 @@ func TestAFailedMoveLeadsToANewPlan(t *testing.T) {
 		"full":       func(w *world) { w.view.full[2] = true },
 		"leader": func(w *world) {
 			w.partitions[0] = partitionState{replicas: []int32{2}, leader: -1}
-			w.expectStep(Running, 0)
+			w.expectStep(admin.BalanceRunning, 0)
 			w.now = w.now.Add(2 * electionTimeout)
 		},
 	} {
@@ -112,7 +113,7 @@ func TestAFailedMoveLeadsToANewPlan(t *testing.T) {
 			w.expectReplan()
 			w.adopt(w.plan)
 		}
-		if w.State != Incomplete || !strings.Contains(w.Reason, name) {
+		if w.State != admin.BalanceIncomplete || !strings.Contains(w.Reason, name) {
 			t.Errorf("%s: after all retries it is %s: %s", name, w.State, w.Reason)
 		}
 	}
@@ -130,7 +131,7 @@ func TestWhatAPlanCannotDoLeavesItIncomplete(t *testing.T) {
 		w.expectReplan()
 		w.plan.moves = nil
 		w.adopt(w.plan)
-		if w.State != Incomplete || w.Reason != want {
+		if w.State != admin.BalanceIncomplete || w.Reason != want {
 			t.Errorf("it is %s: %s; want it incomplete: %s", w.State, w.Reason, want)
 		}
 	}
@@ -139,21 +140,21 @@ func TestWhatAPlanCannotDoLeavesItIncomplete(t *testing.T) {
 func TestNoMoveStartsWhileANodeIsDownUntilARerun(t *testing.T) {
 	w := newWorld(t, 1)
 	w.view.unavailable[2] = "node n2 is down"
-	if w.expectStep(Running) || !strings.Contains(w.Reason, "n2 is down") {
+	if w.expectStep(admin.BalanceRunning) || !strings.Contains(w.Reason, "n2 is down") {
 		t.Fatalf("it does not wait: %s", encode(w.job))
 	}
-	w.rejoin(BalanceOptions{}, w.view)
+	w.rejoin(admin.BalanceOptions{}, w.view)
 	w.expectReplan()
 }
 
 func TestCancellingOneMoveCancelsTheBalance(t *testing.T) {
 	w := newWorld(t, 3)
 	w.partitions[0], w.partitions[1] = underWay, underWay
-	w.expectStep(Running, 0, 1)
+	w.expectStep(admin.BalanceRunning, 0, 1)
 	w.partitions[1] = atOrigin
-	w.expectStep(Running, 0)
+	w.expectStep(admin.BalanceRunning, 0)
 	w.partitions[0] = atOrigin
-	w.expectStep(Cancelled)
+	w.expectStep(admin.BalanceCancelled)
 }
 
 func TestALargePlanIsStoredInParts(t *testing.T) {
@@ -176,7 +177,7 @@ func TestDisksComeLastWithOneMoveForEachNode(t *testing.T) {
 	w.expectReplan()
 	w.adopt(w.plan)
 	for _, want := range []int{2, 1} {
-		w.expectStep(Running)
+		w.expectStep(admin.BalanceRunning)
 		active := w.activeDiskMoves()
 		if len(active) != want {
 			t.Fatalf("%v are active, want %d moves", active, want)
@@ -185,13 +186,13 @@ func TestDisksComeLastWithOneMoveForEachNode(t *testing.T) {
 			w.endDiskMove(m, "")
 		}
 	}
-	w.expectStep(Done)
+	w.expectStep(admin.BalanceDone)
 }
 
 func TestAStuckMoveHoldsUpNoOther(t *testing.T) {
 	w := newWorld(t, 4)
 	w.partitions[0] = partitionState{replicas: []int32{1}, target: []int32{2}, leader: -1}
-	w.expectStep(Running, 0, 1)
+	w.expectStep(admin.BalanceRunning, 0, 1)
 	w.now = w.now.Add(stuckAfter)
-	w.expectStep(Running, 0, 1, 2)
+	w.expectStep(admin.BalanceRunning, 0, 1, 2)
 }

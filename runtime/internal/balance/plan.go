@@ -12,13 +12,14 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/text/plural"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/balance/planner"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
 
 // plan is a BalancePlan with what a job needs besides.
 type plan struct {
-	BalancePlan
+	admin.BalancePlan
 	moves []move
 	// provisional says that other reassignments were advancing, whose partitions it leaves alone.
 	provisional bool
@@ -69,7 +70,7 @@ func (s *Service) tryPlan(ctx context.Context, b *broker.Broker, tolerancePercen
 	}
 	result := planner.Plan(cluster, float64(tolerancePercent)/100)
 
-	p := plan{provisional: v.reassigning(image), leftOut: leftOut(image, v, partitions), BalancePlan: BalancePlan{
+	p := plan{provisional: v.reassigning(image), leftOut: leftOut(image, v, partitions), BalancePlan: admin.BalancePlan{
 		Nodes: result.Nodes, Moves: result.Moves, TolerancePercent: tolerancePercent,
 		Warnings: warnings(image, v, result, tolerancePercent), Obstacle: obstacle(image, v, cluster, result),
 	}}

@@ -11,6 +11,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 const (
@@ -52,7 +53,7 @@ func (s *Service) advance(ctx context.Context) (running bool, err error) {
 	}
 	image := b.Catalog.Controller().Image()
 	j, err := loadJob(image)
-	if err != nil || j.State != Running {
+	if err != nil || j.State != admin.BalanceRunning {
 		return false, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
@@ -69,7 +70,7 @@ func (s *Service) advance(ctx context.Context) (running bool, err error) {
 	if err := errors.Join(err, saveJob(ctx, b.Catalog.Controller(), image, j)); err != nil {
 		return true, err
 	}
-	if j.State != Running {
+	if j.State != admin.BalanceRunning {
 		s.env.Log.Info("balance ended", "state", j.State, "moved", j.Moved, "bytes", j.CopiedBytes, "reason", j.Reason)
 		return false, nil
 	}
@@ -118,7 +119,7 @@ func reassign(ctx context.Context, b *broker.Broker, j *job) error {
 				stored.fail(moves[i], result.Err.Error())
 			}
 		}
-		return stored.State == Running, nil
+		return stored.State == admin.BalanceRunning, nil
 	})
 }
 

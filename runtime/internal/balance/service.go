@@ -11,6 +11,7 @@ import (
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
 
@@ -41,9 +42,9 @@ func (s *Service) broker() (*broker.Broker, error) {
 }
 
 // prepare checks a request, and returns a broker with current metadata.
-func (s *Service) prepare(ctx context.Context, options BalanceOptions) (*broker.Broker, error) {
+func (s *Service) prepare(ctx context.Context, options admin.BalanceOptions) (*broker.Broker, error) {
 	b, err := s.broker()
-	if err := cmp.Or(options.check(), err); err != nil {
+	if err := cmp.Or(checkOptions(options), err); err != nil {
 		return nil, err
 	}
 	if err := b.Catalog.Controller().CatchUp(ctx); err != nil {
@@ -53,17 +54,17 @@ func (s *Service) prepare(ctx context.Context, options BalanceOptions) (*broker.
 }
 
 // Plan changes nothing.
-func (s *Service) Plan(ctx context.Context, options BalanceOptions) (BalancePlan, error) {
+func (s *Service) Plan(ctx context.Context, options admin.BalanceOptions) (admin.BalancePlan, error) {
 	b, err := s.prepare(ctx, options)
 	if err != nil {
-		return BalancePlan{}, err
+		return admin.BalancePlan{}, err
 	}
-	p, err := s.plan(ctx, b, options.or(defaults).TolerancePercent)
+	p, err := s.plan(ctx, b, optionsOr(options, defaults).TolerancePercent)
 	return p.BalancePlan, err
 }
 
 // Start begins a balance, or gives the running one these options.
-func (s *Service) Start(ctx context.Context, options BalanceOptions) (started BalanceStarted, err error) {
+func (s *Service) Start(ctx context.Context, options admin.BalanceOptions) (started admin.BalanceStarted, err error) {
 	b, err := s.prepare(ctx, options)
 	if err != nil {
 		return started, err
@@ -72,38 +73,38 @@ func (s *Service) Start(ctx context.Context, options BalanceOptions) (started Ba
 		if j.Cancelling {
 			return false, fmt.Errorf("%w: the last balance is being cancelled; try again in a moment", ErrRefused)
 		}
-		if j.State == Running {
+		if j.State == admin.BalanceRunning {
 			j.rejoin(options, v)
-			started = BalanceStarted{Status: j.status(v)}
+			started = admin.BalanceStarted{Status: j.status(v)}
 			return true, nil
 		}
-		*j = job{BalanceProgress: BalanceProgress{Number: j.Number + 1, State: Running, Started: time.Now().UTC(), Options: options.or(defaults)}}
+		*j = job{BalanceProgress: admin.BalanceProgress{Number: j.Number + 1, State: admin.BalanceRunning, Started: time.Now().UTC(), Options: optionsOr(options, defaults)}}
 		p, err := s.plan(ctx, b, j.Options.TolerancePercent)
 		if err != nil {
 			return false, err
 		}
 		j.adopt(p)
-		started = BalanceStarted{Plan: &p.BalancePlan, Status: j.status(v)}
-		return j.State == Running || j.Number > 1, nil // a first balance with nothing to move leaves no record
+		started = admin.BalanceStarted{Plan: &p.BalancePlan, Status: j.status(v)}
+		return j.State == admin.BalanceRunning || j.Number > 1, nil // a first balance with nothing to move leaves no record
 	})
 	return started, err
 }
 
 // Status describes the running or last balance.
-func (s *Service) Status() (BalanceStatus, error) {
+func (s *Service) Status() (admin.BalanceStatus, error) {
 	b, err := s.broker()
 	if err != nil {
-		return BalanceStatus{}, err
+		return admin.BalanceStatus{}, err
 	}
 	j, err := loadJob(b.Catalog.Controller().Image())
 	if err != nil {
-		return BalanceStatus{}, err
+		return admin.BalanceStatus{}, err
 	}
 	return j.status(newView(b, b.Catalog.Controller().Image())), nil
 }
 
 // Cancel has a running balance take back its moves in progress, and end. It returns the status before that.
-func (s *Service) Cancel(ctx context.Context) (BalanceStatus, error) {
+func (s *Service) Cancel(ctx context.Context) (admin.BalanceStatus, error) {
 	return s.changeRunning(ctx, func(j *job) { j.Cancelling, j.Reason = true, "an operator has cancelled it" })
 }
 
@@ -116,7 +117,7 @@ func (s *Service) UseClusterThrottle(ctx context.Context) error {
 	return err
 }
 
-func (s *Service) changeRunning(ctx context.Context, change func(*job)) (before BalanceStatus, err error) {
+func (s *Service) changeRunning(ctx context.Context, change func(*job)) (before admin.BalanceStatus, err error) {
 	b, err := s.broker()
 	if err != nil {
 		return before, err
@@ -124,7 +125,7 @@ func (s *Service) changeRunning(ctx context.Context, change func(*job)) (before 
 	err = update(ctx, b, func(j *job, v view) (bool, error) {
 		before = j.status(v)
 		change(j)
-		return j.State == Running, nil
+		return j.State == admin.BalanceRunning, nil
 	})
 	return before, err
 }

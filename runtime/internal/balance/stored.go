@@ -8,6 +8,7 @@ import (
 	"fmt"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 // The names of a job's objects, besides controller.BalanceThrottleName.
@@ -40,7 +41,7 @@ func encode(value any) json.RawMessage {
 
 // loadJob returns the running or last job, or one in the state None.
 func loadJob(image *controller.Image) (*job, error) {
-	j := &job{BalanceProgress: BalanceProgress{State: None}}
+	j := &job{BalanceProgress: admin.BalanceProgress{State: admin.BalanceNone}}
 	for name, into := range map[string]any{jobName: j, queueName: &j.queue} {
 		if object, ok := image.Object(controller.BalanceKind, name); ok {
 			if err := json.Unmarshal(object.Value, into); err != nil {

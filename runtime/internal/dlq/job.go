@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -22,31 +23,7 @@ const (
 	Failed    = "failed"
 )
 
-// DeadLetterJob is the progress of a redrive or purge. It shows no event.
-type DeadLetterJob struct {
-	ID       string    `json:"id"`
-	Node     string    `json:"node"`
-	Queue    string    `json:"queue"`
-	Action   string    `json:"action"` // "redrive" or "purge"
-	Target   string    `json:"target,omitempty"`
-	DryRun   bool      `json:"dryRun"`
-	State    string    `json:"state"`
-	Error    string    `json:"error,omitempty"`
-	Waiting  bool      `json:"waiting"`
-	Started  time.Time `json:"started"`
-	Finished time.Time `json:"finished,omitzero"`
-
-	Total        int64  `json:"total"`
-	Scanned      int64  `json:"scanned"`
-	Done         int64  `json:"done"`
-	Returned     int64  `json:"returned"`
-	Skipped      int64  `json:"skipped"`
-	SkipReason   string `json:"skipReason,omitempty"`
-	FilterErrors int64  `json:"filterErrors"`
-	Duplicates   int64  `json:"duplicates,omitempty"`
-}
-
-func (j *DeadLetterJob) skip(id string, why error) {
+func noteSkipped(j *admin.DeadLetterJob, id string, why error) {
 	if j.Skipped++; j.Skipped == 1 {
 		j.SkipReason = fmt.Sprintf("letter %s: %v", id, why)
 	}
@@ -68,11 +45,11 @@ type job struct {
 	ended chan struct{}
 
 	mu      sync.Mutex
-	now     DeadLetterJob
+	now     admin.DeadLetterJob
 	sending time.Time // since when a batch is on its way
 }
 
-func (j *job) update(change func(*DeadLetterJob)) {
+func (j *job) update(change func(*admin.DeadLetterJob)) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	change(&j.now)
@@ -84,7 +61,7 @@ func (j *job) setSending(since time.Time) {
 	j.sending = since
 }
 
-func (j *job) status() DeadLetterJob {
+func (j *job) status() admin.DeadLetterJob {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	status := j.now
@@ -93,13 +70,13 @@ func (j *job) status() DeadLetterJob {
 }
 
 // await returns the status at the job's end, or after limit.
-func (j *job) await(limit time.Duration) DeadLetterJob {
+func (j *job) await(limit time.Duration) admin.DeadLetterJob {
 	task.WaitAtMost(j.ended, limit)
 	return j.status()
 }
 
 // start runs a job in the background. If it fails, run is not called.
-func (s *Service) start(status DeadLetterJob, run func(context.Context, *job) error) (*job, error) {
+func (s *Service) start(status admin.DeadLetterJob, run func(context.Context, *job) error) (*job, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closing.Err() != nil {
@@ -124,7 +101,7 @@ func (s *Service) start(status DeadLetterJob, run func(context.Context, *job) er
 }
 
 func (s *Service) finish(j *job, err error) {
-	j.update(func(status *DeadLetterJob) {
+	j.update(func(status *admin.DeadLetterJob) {
 		status.State, status.Finished = Done, time.Now()
 		if errors.Is(err, errCancelled) {
 			status.State = Cancelled
@@ -156,19 +133,19 @@ func (s *Service) job(id string) (*job, error) {
 }
 
 // Job returns the progress of a job.
-func (s *Service) Job(id string) (DeadLetterJob, error) {
+func (s *Service) Job(id string) (admin.DeadLetterJob, error) {
 	j, err := s.job(id)
 	if err != nil {
-		return DeadLetterJob{}, err
+		return admin.DeadLetterJob{}, err
 	}
 	return j.status(), nil
 }
 
 // Cancel stops a job after the batch that is on its way.
-func (s *Service) Cancel(id string) (DeadLetterJob, error) {
+func (s *Service) Cancel(id string) (admin.DeadLetterJob, error) {
 	j, err := s.job(id)
 	if err != nil {
-		return DeadLetterJob{}, err
+		return admin.DeadLetterJob{}, err
 	}
 	j.stop(errCancelled)
 	return j.await(stopGrace + answerWait), nil

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/persistence/deadletter"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -24,29 +25,8 @@ const (
 	reasonMax   = 4 << 10
 )
 
-// DeadLetter is a letter as the API shows it.
-type DeadLetter struct {
-	ID            string            `json:"id"`
-	Time          time.Time         `json:"time,omitzero"`
-	Sink          string            `json:"sink,omitempty"`
-	Source        string            `json:"source,omitempty"`
-	Interceptor   string            `json:"interceptor,omitempty"`
-	Code          string            `json:"code"`
-	Reason        string            `json:"reason"`
-	Redrives      int               `json:"redrives"`
-	Edited        time.Time         `json:"edited,omitzero"`
-	Headers       map[string]string `json:"headers,omitempty"`
-	BinaryHeaders map[string][]byte `json:"binaryHeaders,omitempty"`
-	Body          []byte            `json:"body,omitempty"`
-	BodyBytes     int               `json:"bodyBytes"`
-	Schema        *schema.Decoding  `json:"schema,omitempty"`
-	Decoded       string            `json:"decoded,omitempty"` // the body as JSON, cut like Body
-	// Withheld says that the event is left out, since it has not passed its source's masking.
-	Withheld bool `json:"withheld,omitempty"`
-}
-
 // show cuts the body to maxBody bytes, unless that is 0.
-func (s *Service) show(ctx context.Context, l *deadletter.Letter, maxBody int, d *disclosure) DeadLetter {
+func (s *Service) show(ctx context.Context, l *deadletter.Letter, maxBody int, d *disclosure) admin.DeadLetter {
 	bodyBytes, withheld := len(l.Body), d.withholds(l)
 	if withheld {
 		l = new(l.Withheld())
@@ -68,38 +48,19 @@ func (s *Service) show(ctx context.Context, l *deadletter.Letter, maxBody int, d
 	if len(reason) > reasonMax {
 		reason = strings.ToValidUTF8(reason[:reasonMax], "") + "…"
 	}
-	return DeadLetter{
+	return admin.DeadLetter{
 		ID: l.ID, Time: l.Time, Sink: l.Sink, Source: l.Source, Interceptor: l.Interceptor, Code: l.Code, Reason: reason,
 		Redrives: l.Redrives, Edited: l.Edited, Headers: l.Headers, BinaryHeaders: l.BinaryHeaders, Body: body, BodyBytes: bodyBytes,
 		Schema: decoding, Decoded: string(decoded), Withheld: withheld,
 	}
 }
 
-func (l *DeadLetter) size() int {
+func sizeOf(l *admin.DeadLetter) int {
 	n := len(l.Body) + len(l.Reason) + len(l.Decoded)
 	for key, value := range l.Headers {
 		n += len(key) + len(value)
 	}
 	return n
-}
-
-// DeadLetterQuery asks for a page of letters.
-type DeadLetterQuery struct {
-	DeadLetterSelection
-	Cursor  string // "": from the oldest letter
-	Limit   int
-	MaxBody int
-	// Unredacted also shows the events that have not passed their source's masking.
-	Unredacted bool
-}
-
-// DeadLetterPage is letters in the order in which they were written.
-type DeadLetterPage struct {
-	Letters      []DeadLetter `json:"letters"`
-	Next         string       `json:"next,omitempty"`
-	Scanned      int64        `json:"scanned"`
-	FilterErrors int64        `json:"filterErrors"`
-	FilterError  string       `json:"filterError,omitempty"`
 }
 
 // cursor is where a page begins. If the file has been rewritten since, the offset means
@@ -113,13 +74,13 @@ type cursor struct {
 const cursorFormat = "%x.%x.%x"
 
 // Letters returns a page. It can be short or empty and still have a next one.
-func (s *Service) Letters(ctx context.Context, q DeadLetterQuery) (DeadLetterPage, error) {
-	page := DeadLetterPage{Letters: []DeadLetter{}}
+func (s *Service) Letters(ctx context.Context, q admin.DeadLetterQuery) (admin.DeadLetterPage, error) {
+	page := admin.DeadLetterPage{Letters: []admin.DeadLetter{}}
 	q.Limit = cmp.Or(q.Limit, pageDefault)
 	if q.Limit < 0 || q.Limit > pageMax {
 		return page, invalid("limit %d is out of range: 1 to %d", q.Limit, pageMax)
 	}
-	m, err := q.compile(ctx, s.Schemas)
+	m, err := compile(ctx, q.DeadLetterSelection, s.Schemas)
 	if err != nil {
 		return page, err
 	}
@@ -156,7 +117,7 @@ func (s *Service) Letters(ctx context.Context, q DeadLetterQuery) (DeadLetterPag
 		var ok bool
 		if last, ok, failure = m.match(e); ok {
 			page.Letters = append(page.Letters, s.show(ctx, &last, q.MaxBody, d))
-			bytes += page.Letters[len(page.Letters)-1].size()
+			bytes += sizeOf(&page.Letters[len(page.Letters)-1])
 		}
 		if !last.Time.IsZero() {
 			at.after = max(0, last.Time.UnixNano())
@@ -181,15 +142,15 @@ func (s *Service) snapshot(queue string, unredacted bool) (*deadletter.Snapshot,
 }
 
 // Letter returns one letter. Of several with the id, which a crash can leave, it is the newest.
-func (s *Service) Letter(ctx context.Context, queue, id string, maxBody int, unredacted bool) (DeadLetter, error) {
+func (s *Service) Letter(ctx context.Context, queue, id string, maxBody int, unredacted bool) (admin.DeadLetter, error) {
 	snapshot, d, err := s.snapshot(queue, unredacted)
 	if err != nil {
-		return DeadLetter{}, err
+		return admin.DeadLetter{}, err
 	}
 	defer snapshot.Close()
 	l, _, err := s.findLetter(ctx, snapshot, queue, id)
 	if err != nil {
-		return DeadLetter{}, err
+		return admin.DeadLetter{}, err
 	}
 	defer s.logShown(queue, d)
 	return s.show(ctx, &l, maxBody, d), nil
@@ -209,35 +170,26 @@ func (s *Service) findLetter(ctx context.Context, in *deadletter.Snapshot, queue
 	return l, index, err
 }
 
-// DeadLetterEdit changes the event of a letter. What it leaves out stays.
-type DeadLetterEdit struct {
-	Queue         string            `json:"queue"`
-	ID            string            `json:"id"`
-	Body          *[]byte           `json:"body,omitempty"`
-	SetHeaders    map[string]string `json:"setHeaders,omitempty"`
-	RemoveHeaders []string          `json:"removeHeaders,omitempty"`
-}
-
 // Edit changes a letter durably. It keeps its id and its place.
-func (s *Service) Edit(ctx context.Context, edit DeadLetterEdit) (DeadLetter, error) {
+func (s *Service) Edit(ctx context.Context, edit admin.DeadLetterEdit) (admin.DeadLetter, error) {
 	if edit.Body == nil && len(edit.SetHeaders)+len(edit.RemoveHeaders) == 0 {
-		return DeadLetter{}, invalid("nothing to change: give a body, or headers to set or remove")
+		return admin.DeadLetter{}, invalid("nothing to change: give a body, or headers to set or remove")
 	}
 	name, q, err := s.find(edit.Queue)
 	if err != nil {
-		return DeadLetter{}, err
+		return admin.DeadLetter{}, err
 	}
 	r, err := rewrite(name, q)
 	if err != nil {
-		return DeadLetter{}, err
+		return admin.DeadLetter{}, err
 	}
 	defer r.Close()
 	l, index, err := s.findLetter(ctx, r.Snapshot, edit.Queue, edit.ID)
 	if err != nil {
-		return DeadLetter{}, err
+		return admin.DeadLetter{}, err
 	}
 	if l.Code == deadletter.CodeDamaged {
-		return DeadLetter{}, invalid("letter %s is a damaged line, not an event; it can only be shown and purged", l.ID)
+		return admin.DeadLetter{}, invalid("letter %s is a damaged line, not an event; it can only be shown and purged", l.ID)
 	}
 	if edit.Body != nil {
 		l.Body = *edit.Body

@@ -6,14 +6,8 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/persistence/deadletter"
+	"github.com/sluicehq/sluice/runtime/admin"
 )
-
-// DeadLetterPurge asks for letters to be deleted.
-type DeadLetterPurge struct {
-	DeadLetterSelection
-	All    bool `json:"all,omitempty"`
-	DryRun bool `json:"dryRun,omitempty"`
-}
 
 // sweep is a pass over a queue that takes the selected letters out of it.
 type sweep struct {
@@ -28,12 +22,12 @@ type sweep struct {
 }
 
 // beginSweep checks a request. The caller closes the sweep's rewrite.
-func (s *Service) beginSweep(selection DeadLetterSelection, all, dryRun bool) (*sweep, error) {
+func (s *Service) beginSweep(selection admin.DeadLetterSelection, all, dryRun bool) (*sweep, error) {
 	// So that an empty list of ids does not mean everything.
 	if selection.IsAll() != all {
 		return nil, invalid("select letters by ids, code or where, or else set all")
 	}
-	m, err := selection.compile(s.closing, s.Schemas)
+	m, err := compile(s.closing, selection, s.Schemas)
 	if err != nil {
 		return nil, err
 	}
@@ -48,8 +42,8 @@ func (s *Service) beginSweep(selection DeadLetterSelection, all, dryRun bool) (*
 	return &sweep{service: s, name: name, rewrite: r, matcher: m, dryRun: dryRun, nextCommit: time.Now().Add(commitEvery)}, nil
 }
 
-func (w *sweep) status(action string) DeadLetterJob {
-	return DeadLetterJob{Queue: w.name.String(), Action: action, DryRun: w.dryRun, Total: w.rewrite.Letters}
+func (w *sweep) status(action string) admin.DeadLetterJob {
+	return admin.DeadLetterJob{Queue: w.name.String(), Action: action, DryRun: w.dryRun, Total: w.rewrite.Letters}
 }
 
 // each calls visit with the selected letters, until it fails or ctx ends.
@@ -57,7 +51,9 @@ func (w *sweep) each(ctx context.Context, j *job, visit func(index int, l deadle
 	var failure error
 	err := w.rewrite.Scan(0, func(e deadletter.Entry) bool {
 		l, ok, err := w.matcher.match(e)
-		j.update(func(status *DeadLetterJob) { status.Scanned, status.FilterErrors = int64(e.Index)+1, w.matcher.misfits })
+		j.update(func(status *admin.DeadLetterJob) {
+			status.Scanned, status.FilterErrors = int64(e.Index)+1, w.matcher.misfits
+		})
 		if failure = cmp.Or(err, context.Cause(ctx)); ok && failure == nil {
 			failure = visit(e.Index, l)
 		}
@@ -89,15 +85,15 @@ func (w *sweep) commit(ctx context.Context) error {
 }
 
 // Purge starts to delete letters: all that are selected or, if it fails or is cancelled, none.
-func (s *Service) Purge(request DeadLetterPurge) (DeadLetterJob, error) {
+func (s *Service) Purge(request admin.DeadLetterPurge) (admin.DeadLetterJob, error) {
 	w, err := s.beginSweep(request.DeadLetterSelection, request.All, request.DryRun)
 	if err != nil {
-		return DeadLetterJob{}, err
+		return admin.DeadLetterJob{}, err
 	}
 	j, err := s.start(w.status("purge"), w.purge)
 	if err != nil {
 		w.rewrite.Close()
-		return DeadLetterJob{}, err
+		return admin.DeadLetterJob{}, err
 	}
 	return j.await(answerWait), nil
 }
@@ -114,7 +110,7 @@ func (w *sweep) purge(ctx context.Context, j *job) error {
 		err = w.commit(ctx)
 	}
 	if err == nil {
-		j.update(func(status *DeadLetterJob) { status.Done = purged })
+		j.update(func(status *admin.DeadLetterJob) { status.Done = purged })
 	}
 	return err
 }

@@ -12,18 +12,9 @@ import (
 	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/persistence/deadletter"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
-
-// DeadLetterRedrive asks for letters to be sent again.
-type DeadLetterRedrive struct {
-	DeadLetterSelection
-	All        bool    `json:"all,omitempty"`
-	DryRun     bool    `json:"dryRun,omitempty"`
-	Topic      string  `json:"topic,omitempty"`
-	Unredacted bool    `json:"unredacted,omitempty"`
-	Rate       float64 `json:"rate,omitempty"`
-}
 
 // Dial makes a Kafka client with the permissions of whoever asked for a redrive.
 type Dial func(...kgo.Opt) (*kgo.Client, error)
@@ -38,18 +29,18 @@ const (
 
 // Redrive starts to send letters again. Each leaves its queue only after its target has
 // acknowledged it, so a crash can repeat an event and cannot lose one.
-func (s *Service) Redrive(ctx context.Context, request DeadLetterRedrive, dial Dial, peers *peerhttp.Network) (DeadLetterJob, error) {
+func (s *Service) Redrive(ctx context.Context, request admin.DeadLetterRedrive, dial Dial, peers *peerhttp.Network) (admin.DeadLetterJob, error) {
 	if request.Rate != 0 && request.Rate < rateMin {
-		return DeadLetterJob{}, invalid("rate %g is too low: give at least %g letters per second, or 0 for no limit", request.Rate, rateMin)
+		return admin.DeadLetterJob{}, invalid("rate %g is too low: give at least %g letters per second, or 0 for no limit", request.Rate, rateMin)
 	}
 	w, err := s.beginSweep(request.DeadLetterSelection, request.All, request.DryRun)
 	if err != nil {
-		return DeadLetterJob{}, err
+		return admin.DeadLetterJob{}, err
 	}
 	to, err := s.target(ctx, w.name, request, dial, peers)
 	if err != nil {
 		w.rewrite.Close()
-		return DeadLetterJob{}, err
+		return admin.DeadLetterJob{}, err
 	}
 	r := &redrive{sweep: w, target: to, rate: request.Rate, maskedOnly: request.Topic != "" && !request.Unredacted}
 	r.batchMax, r.bytesMax = to.batchMax()
@@ -66,7 +57,7 @@ func (s *Service) Redrive(ctx context.Context, request DeadLetterRedrive, dial D
 	j, err := s.start(status, r.run)
 	if err != nil {
 		r.close()
-		return DeadLetterJob{}, err
+		return admin.DeadLetterJob{}, err
 	}
 	return j.await(answerWait), nil
 }
@@ -105,7 +96,7 @@ func (r *redrive) run(ctx context.Context, j *job) error {
 		before := r.returned()
 		defer func() {
 			returned := r.returned() - before
-			j.update(func(status *DeadLetterJob) { status.Returned = min(returned, status.Done) })
+			j.update(func(status *admin.DeadLetterJob) { status.Returned = min(returned, status.Done) })
 		}()
 	}
 	// A batch that is abandoned on its way may be delivered and also stay in the queue.
@@ -163,7 +154,7 @@ func (r *redrive) flush(ctx, sending context.Context) error {
 	letters, indexes := r.letters, r.indexes
 	r.letters, r.indexes, r.bytes = nil, nil, 0
 	if r.dryRun || len(letters) == 0 {
-		r.job.update(func(status *DeadLetterJob) { status.Done += int64(len(letters)) })
+		r.job.update(func(status *admin.DeadLetterJob) { status.Done += int64(len(letters)) })
 		return nil
 	}
 	if r.rate > 0 {
@@ -195,7 +186,7 @@ func (r *redrive) send(ctx context.Context, letters []deadletter.Letter, indexes
 	}
 	sent := int64(len(letters) - len(left))
 	r.uncommitted.redriven += sent
-	r.job.update(func(status *DeadLetterJob) {
+	r.job.update(func(status *admin.DeadLetterJob) {
 		status.Done += sent
 		if r.topicSink != nil {
 			r.topicSink.report(status)
@@ -216,5 +207,5 @@ func (r *redrive) send(ctx context.Context, letters []deadletter.Letter, indexes
 }
 
 func (r *redrive) skip(id string, why error) {
-	r.job.update(func(status *DeadLetterJob) { status.skip(id, why) })
+	r.job.update(func(status *admin.DeadLetterJob) { noteSkipped(status, id, why) })
 }

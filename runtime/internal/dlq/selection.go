@@ -4,28 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/sluicehq/sluice/internal/pipeline/filter"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/persistence/deadletter"
+	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 // idsMax bounds the ids of one request.
 const idsMax = 10_000
-
-// DeadLetterSelection chooses the letters of a queue that meet all of its conditions.
-type DeadLetterSelection struct {
-	Queue string   `json:"queue"`
-	IDs   []string `json:"ids,omitempty"`
-	Code  string   `json:"code,omitempty"`
-	Where string   `json:"where,omitempty"`
-}
-
-// IsAll reports whether there is no condition.
-func (s DeadLetterSelection) IsAll() bool {
-	return len(s.IDs) == 0 && s.Code == "" && strings.TrimSpace(s.Where) == ""
-}
 
 // matcher is a compiled selection.
 type matcher struct {
@@ -40,7 +27,7 @@ type matcher struct {
 	misfitLetter deadletter.Letter // which misfit may quote
 }
 
-func (s DeadLetterSelection) compile(ctx context.Context, schemas *schema.Decoder) (*matcher, error) {
+func compile(ctx context.Context, s admin.DeadLetterSelection, schemas *schema.Decoder) (*matcher, error) {
 	if len(s.IDs) > idsMax {
 		return nil, invalid("%d ids are too many: the limit is %d; select by code or with a filter", len(s.IDs), idsMax)
 	}

@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
-	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/persistence/deadletter"
+	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 // The kinds of errors that are the caller's.
@@ -76,48 +76,12 @@ func (s *Service) Close() {
 	s.running.Wait()
 }
 
-// DeadLetterQueue describes a queue without showing any event.
-type DeadLetterQueue struct {
-	Node      string    `json:"node"`
-	Name      string    `json:"name"`
-	Agent     string    `json:"agent"`
-	Component string    `json:"component"`
-	Category  string    `json:"category"` // "source" or "sink"
-	Letters   int64     `json:"letters"`
-	Bytes     int64     `json:"bytes"`
-	MaxBytes  int64     `json:"maxBytes"`
-	Full      bool      `json:"full"`
-	Discards  bool      `json:"discards"`
-	Modified  time.Time `json:"modified,omitzero"`
-	Error     string    `json:"error,omitempty"`
-
-	Redriven  int64 `json:"redriven"`
-	Purged    int64 `json:"purged"`
-	Discarded int64 `json:"discarded"`
-
-	Job *DeadLetterJob `json:"job,omitempty"`
-}
-
-// Problem says what is wrong with the queue; "" if nothing is.
-func (q DeadLetterQueue) Problem() string {
-	effect := "it blocks the flow at the next dead letter"
-	switch {
-	case q.Error != "":
-		return fmt.Sprintf("cannot read dead-letter queue %s: %s", q.Name, q.Error)
-	case !q.Full:
-		return ""
-	case q.Discards:
-		effect = fmt.Sprintf("new dead letters are discarded (%d so far)", q.Discarded)
-	}
-	return fmt.Sprintf("dead-letter queue %s is full: %s; run sluice dlq redrive or sluice dlq purge, or raise deadLetter.maxBytes", q.Name, effect)
-}
-
 // Queues describes the queues that have a file, in order of name.
-func (s *Service) Queues() []DeadLetterQueue {
-	list := []DeadLetterQueue{}
+func (s *Service) Queues() []admin.DeadLetterQueue {
+	list := []admin.DeadLetterQueue{}
 	for _, name := range s.store.Names() {
 		stats, err := s.store.Queue(name).Stats()
-		q := DeadLetterQueue{
+		q := admin.DeadLetterQueue{
 			Node: s.node, Name: name.String(), Agent: name.Agent, Component: name.Component, Category: "sink",
 			Letters: stats.Letters, Bytes: stats.Bytes, MaxBytes: stats.MaxBytes, Full: stats.Full, Discards: stats.Discard,
 			Modified: stats.Modified, Discarded: stats.Discarded,
@@ -134,7 +98,7 @@ func (s *Service) Queues() []DeadLetterQueue {
 	return list
 }
 
-func (s *Service) addJobs(q *DeadLetterQueue) {
+func (s *Service) addJobs(q *admin.DeadLetterQueue) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	q.Redriven, q.Purged = s.removed[q.Name].redriven, s.removed[q.Name].purged

@@ -18,6 +18,7 @@ import (
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/persistence/deadletter"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
 
@@ -37,7 +38,7 @@ func isRefusal(err error) bool {
 		func(refusal error) bool { return errors.Is(err, refusal) })
 }
 
-func (s *Service) target(ctx context.Context, queue deadletter.Name, request DeadLetterRedrive, dial Dial, peers *peerhttp.Network) (target, error) {
+func (s *Service) target(ctx context.Context, queue deadletter.Name, request admin.DeadLetterRedrive, dial Dial, peers *peerhttp.Network) (target, error) {
 	owner, runs := s.agents(queue.Agent)
 	if request.Topic == "" && !queue.Source && (!runs || owner.Components.TopicSink(queue.Component) != nil) {
 		to := clusterSink{s, peers, queue}

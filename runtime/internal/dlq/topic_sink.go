@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/persistence/deadletter"
+	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 const (
@@ -109,12 +110,12 @@ func (t *topicSinkTarget) requeue(sent []deadletter.Letter, outcomes []deadlette
 }
 
 // report corrects a status that counts as done all letters that may be deleted.
-func (t *topicSinkTarget) report(status *DeadLetterJob) {
+func (t *topicSinkTarget) report(status *admin.DeadLetterJob) {
 	status.Duplicates += t.duplicates
 	for _, l := range t.returned {
 		status.Done--
 		// Readers see a job, and a reason may quote the event.
-		status.skip(l.ID, fmt.Errorf("it failed again with the code %s; sluice dlq show says why", l.Code))
+		noteSkipped(status, l.ID, fmt.Errorf("it failed again with the code %s; sluice dlq show says why", l.Code))
 	}
 	t.duplicates, t.returned = 0, nil
 }

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 
 	"github.com/sluicehq/sluice/persistence/deadletter"
+	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 func TestOnlyLettersThatASinkHasAnsweredForLeaveTheQueue(t *testing.T) {
@@ -31,7 +32,7 @@ func TestOnlyLettersThatASinkHasAnsweredForLeaveTheQueue(t *testing.T) {
 		if !errors.Is(err, errPending) || !slices.Equal(stay, []bool{false, true, false, false}) {
 			t.Errorf("send: %v, %v; want only the pending letter to stay", stay, err)
 		}
-		job := DeadLetterJob{Done: 3}
+		job := admin.DeadLetterJob{Done: 3}
 		to.report(&job)
 		stats, _ := to.queue.Stats()
 		if job.Done != 2 || job.Duplicates != 1 || job.Skipped != 1 || stats.Returned != 1 || strings.Contains(job.SkipReason, "secret") {

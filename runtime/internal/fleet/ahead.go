@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 // Origin is the deployment that an operator has made a release with. A version alone does not say
@@ -123,7 +124,7 @@ func (g *gateway) topologyState(s *standing, topology, host string) topologyStat
 func (s *Service) redeploy(ctx context.Context, c *Change) (begun bool, err error) {
 	now, d := s.standing(), *c.stored
 	old := s.rollouts.get(c.before, d.Name)
-	ahead := func(h FleetHost) bool { return slices.Contains(h.Ahead, d.Name) }
+	ahead := func(h admin.FleetHost) bool { return slices.Contains(h.Ahead, d.Name) }
 	if old.value == nil || old.value.Seen != d.Version || old.value.Ended.IsZero() || !slices.ContainsFunc(s.View(ctx, Query{}).Hosts, ahead) {
 		return false, nil
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
 
@@ -71,7 +72,7 @@ func (b *claimBatcher) sendOpen(ctx context.Context, due time.Time) []peerhttp.R
 
 // claimNames makes sure that no other process runs as the host that s is, was or replaces.
 // displaced is the last of those.
-func (g *gateway) claimNames(ctx context.Context, s *session, known bool, token row[storedToken]) (displaced FleetHost, err error) {
+func (g *gateway) claimNames(ctx context.Context, s *session, known bool, token row[storedToken]) (displaced admin.FleetHost, err error) {
 	if known {
 		return displaced, g.claim(s, s.name)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/period"
+	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 const (
@@ -173,7 +174,7 @@ func (c *coordinator) forgetEphemeral(ctx context.Context, now time.Time) {
 	var gone []string
 	for _, h := range c.View(ctx, Query{}).Hosts {
 		away := min(now.Sub(h.LastSeen), now.Sub(h.Joined), now.Sub(c.firstLook))
-		if !h.Ephemeral || h.State == Connected || away <= period.EphemeralHosts.Duration() {
+		if !h.Ephemeral || h.State == admin.HostConnected || away <= period.EphemeralHosts.Duration() {
 			continue
 		}
 		period.EphemeralHosts.Fired()

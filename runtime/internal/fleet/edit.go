@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 // edit is one atomic change of hosts and their tokens. It fails if one of them has changed since image.
@@ -34,7 +35,7 @@ func (e *edit) token(id string) *storedToken {
 }
 
 // keepCounts notes the last counts of a host that is removed or replaced.
-func (e *edit) keepCounts(h *storedHost, last FleetHost) {
+func (e *edit) keepCounts(h *storedHost, last admin.FleetHost) {
 	if t := e.token(h.Token); t != nil {
 		t.RemovedCounts = t.RemovedCounts.with(h.Digest, last, time.Now())
 	}

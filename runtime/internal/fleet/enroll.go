@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 	"github.com/sluicehq/sluice/runtime/internal/security/audit"
 	"github.com/sluicehq/sluice/topologies"
@@ -16,7 +17,7 @@ import (
 // enroll returns the host that l is, after exchanging its token if the host is new or renamed, or
 // has other labels or another token than before. A member whose exchange fails stays as it was.
 // displaced is what is known of another host with l's name, which l may replace.
-func (r *Registry) enroll(ctx context.Context, l login, hello Hello, displaced FleetHost) (_ *storedHost, warning string, err error) {
+func (r *Registry) enroll(ctx context.Context, l login, hello Hello, displaced admin.FleetHost) (_ *storedHost, warning string, err error) {
 	image := r.image()
 	old := r.hosts.get(image, l.name)
 	member, token := r.verifyJoin(image, l, hello)

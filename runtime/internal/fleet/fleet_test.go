@@ -10,12 +10,13 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/deploy"
 )
 
 // play runs a rollout over 20 hosts, a step each second. Each host applies what it is assigned,
 // and then behaves as told. It returns the number of hosts on trial after each change.
-func play(t *testing.T, othersAway int, behave func(h *FleetHost, second int)) (r rollout, sizes []int) {
+func play(t *testing.T, othersAway int, behave func(h *admin.FleetHost, second int)) (r rollout, sizes []int) {
 	strategy, err := ParseStrategy("1,10%", "5s", "30s")
 	if err != nil {
 		t.Fatal(err)
@@ -27,14 +28,14 @@ func play(t *testing.T, othersAway int, behave func(h *FleetHost, second int)) (
 	now := time.Now()
 	clock := newTimers(0, now)
 	for second := 0; r.State == Running && second < 300; second++ {
-		hosts := make([]FleetHost, 20)
+		hosts := make([]admin.FleetHost, 20)
 		for i := range hosts {
 			h := &hosts[i]
-			h.Name, h.State, h.Health, h.LastSeen = fmt.Sprintf("h%02d", i), Connected, OK, now
+			h.Name, h.State, h.Health, h.LastSeen = fmt.Sprintf("h%02d", i), admin.HostConnected, OK, now
 			if i > 0 && second < othersAway {
-				h.State = Disconnected
+				h.State = admin.HostDisconnected
 			}
-			if h.Topologies = []HostTopology{{Name: "t", Version: r.assignment(h.Name, new(storedHost)).Version}}; r.onTrial(h.Name) {
+			if h.Topologies = []admin.HostTopology{{Name: "t", Version: r.assignment(h.Name, new(storedHost)).Version}}; r.onTrial(h.Name) {
 				behave(h, second)
 			}
 		}
@@ -46,24 +47,24 @@ func play(t *testing.T, othersAway int, behave func(h *FleetHost, second int)) (
 }
 
 func TestARolloutGoesOnOnlyWhileItsHostsAreHealthy(t *testing.T) {
-	fails := func(when func(second int) bool) func(*FleetHost, int) {
-		return func(h *FleetHost, second int) {
+	fails := func(when func(second int) bool) func(*admin.FleetHost, int) {
+		return func(h *admin.FleetHost, second int) {
 			if h.Name == "h00" && when(second) {
 				h.Topologies[0].Failing = "down"
 			}
 		}
 	}
 	for name, c := range map[string]struct {
-		behave func(*FleetHost, int)
+		behave func(*admin.FleetHost, int)
 		want   string
 	}{
-		"healthy":                   {func(*FleetHost, int) {}, "done [1 2 20]"},
+		"healthy":                   {func(*admin.FleetHost, int) {}, "done [1 2 20]"},
 		"a hiccup":                  {fails(func(s int) bool { return s < 4 }), "done [1 2 20]"},
-		"it freezes":                {func(h *FleetHost, _ int) { h.LastSeen = time.Time{} }, "running [1]"},
+		"it freezes":                {func(h *admin.FleetHost, _ int) { h.LastSeen = time.Time{} }, "running [1]"},
 		"the first host fails late": {fails(func(s int) bool { return s > 7 }), "rolling-back [1 2]"},
 		"a crash loop":              {fails(func(s int) bool { return s%3 == 0 }), "rolling-back [1]"},
-		"the host dies":             {func(h *FleetHost, _ int) { h.State = Disconnected }, "rolling-back [1]"},
-		"it hangs":                  {func(h *FleetHost, _ int) { h.Topologies[0].Version = 1 }, "rolling-back [1]"},
+		"the host dies":             {func(h *admin.FleetHost, _ int) { h.State = admin.HostDisconnected }, "rolling-back [1]"},
+		"it hangs":                  {func(h *admin.FleetHost, _ int) { h.Topologies[0].Version = 1 }, "rolling-back [1]"},
 	} {
 		if r, sizes := play(t, 0, c.behave); fmt.Sprint(r.State, " ", sizes) != c.want {
 			t.Errorf("%s: %s %v, want %s", name, r.State, sizes, c.want)
@@ -72,7 +73,7 @@ func TestARolloutGoesOnOnlyWhileItsHostsAreHealthy(t *testing.T) {
 }
 
 func TestARolloutSkipsNoStageWhileHostsReconnect(t *testing.T) {
-	if r, sizes := play(t, 50, func(*FleetHost, int) {}); r.State != Done || !slices.Equal(sizes, []int{1, 2, 20}) {
+	if r, sizes := play(t, 50, func(*admin.FleetHost, int) {}); r.State != Done || !slices.Equal(sizes, []int{1, 2, 20}) {
 		t.Errorf("%s after the stages %v, want done after 1, 2 and 20 hosts", r.State, sizes)
 	}
 }
@@ -87,10 +88,10 @@ func TestStagesMustGrow(t *testing.T) {
 
 func TestAHostIsSilentAfterAMinute(t *testing.T) {
 	now := time.Now()
-	for away, want := range map[time.Duration]string{time.Second: Disconnected, SilentAfter: Silent} {
-		heard, unknown, stored := FleetHost{LastSeen: now.Add(-away)}, FleetHost{}, row[storedHost]{value: new(storedHost)}
-		heard.complete(stored, now, now)
-		unknown.complete(stored, now.Add(-away), now)
+	for away, want := range map[time.Duration]string{time.Second: admin.HostDisconnected, SilentAfter: admin.HostSilent} {
+		heard, unknown, stored := admin.FleetHost{LastSeen: now.Add(-away)}, admin.FleetHost{}, row[storedHost]{value: new(storedHost)}
+		completeHost(&heard, stored, now, now)
+		completeHost(&unknown, stored, now.Add(-away), now)
 		if heard.State != want || unknown.State != want {
 			t.Errorf("after %v: %s, and %s on a new node; want %s", away, heard.State, unknown.State, want)
 		}
@@ -102,7 +103,7 @@ func TestAnAgentCountsItsHostsThatAreAway(t *testing.T) {
 	sums := agentSums{}
 	sums.add([]Agent{{Topology: "t", Name: "a", Hosts: 1, Condition: Condition{Health: OK}}})
 	for i, health := range []string{Warning, Error} {
-		sums.addAway(&FleetHost{Name: "h", Health: health}, assigned)
+		sums.addAway(&admin.FleetHost{Name: "h", Health: health}, assigned)
 		if a := sums.sorted()[0]; a.Hosts != i+2 || a.FailingHosts != i || a.Health != health {
 			t.Errorf("after a host in %s: %d hosts, %d failing, %s", health, a.Hosts, a.FailingHosts, a.Health)
 		}
@@ -132,7 +133,7 @@ func FuzzAReportCanBeSummedAndShown(f *testing.F) {
 		}
 		sums := agentSums{}
 		sums.add(slices.Concat(r.Agents, r.Agents))
-		shown := nodeObservation{[]FleetHost{{HostSummary: r.HostSummary}}, sums.sorted(), nil, time.Now()}
+		shown := nodeObservation{[]admin.FleetHost{{HostSummary: r.HostSummary}}, sums.sorted(), nil, time.Now()}
 		if text := encode(shown); strings.Contains(fmt.Sprint(shown), "\x1b") {
 			t.Errorf("an escape gets through: %s", text)
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/sluicehq/sluice/internal/release"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/text/servertext"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/runtime/internal/security/audit"
 	"github.com/sluicehq/sluice/runtime/internal/tunnel"
@@ -288,11 +289,11 @@ func (g *gateway) report(s *session, m *member, text []byte) (*Orders, error) {
 		o.Topologies = nil
 	}
 	for _, w := range o.Warnings {
-		r.Problems = append(r.Problems, HostProblem{Path: "host", Reason: w})
+		r.Problems = append(r.Problems, admin.HostProblem{Path: "host", Reason: w})
 	}
 	if now.Sub(s.cloneSeen) < SilentAfter { // an error: the one that is refused delivers nothing, and may be the original
 		w := "a process at " + s.cloneAddress + " has this host's credentials and is refused; one of the two has a cloned disk, so stop the clone"
-		o.Warnings, r.Problems = append(o.Warnings, w), append(r.Problems, HostProblem{Path: "host", Reason: w, Error: true})
+		o.Warnings, r.Problems = append(o.Warnings, w), append(r.Problems, admin.HostProblem{Path: "host", Reason: w, Error: true})
 	}
 	r.LastGood = nil
 	s.report, s.heard = &r, now

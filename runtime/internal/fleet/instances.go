@@ -6,6 +6,8 @@ import (
 	"iter"
 	"net/url"
 	"slices"
+
+	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 // HostAgents yields each agent of each host that is connected to this node. SampleHost is its host.
@@ -46,7 +48,7 @@ func (s *Service) Instances(ctx context.Context, topology, name string) (instanc
 		}
 	}
 	for _, h := range s.View(ctx, Query{Topology: topology}).Hosts {
-		if h.State != Connected && !h.Stopping {
+		if h.State != admin.HostConnected && !h.Stopping {
 			unreachable = append(unreachable, h.Name)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/producer"
 	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/inprocess"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/runtime/kafka"
@@ -45,23 +46,23 @@ func newService(t *testing.T) (*Service, *broker.Broker) {
 	return s, b
 }
 
-func enroll(t *testing.T, s *Service, name string, q JoinTokenRequest) *storedHost {
+func enroll(t *testing.T, s *Service, name string, q admin.JoinTokenRequest) *storedHost {
 	token, err := s.CreateToken(t.Context(), q, "")
 	must(t, err)
-	h, _, err := s.enroll(t.Context(), login{name: name, secret: name, token: token.Token}, Hello{}, FleetHost{})
+	h, _, err := s.enroll(t.Context(), login{name: name, secret: name, token: token.Token}, Hello{}, admin.FleetHost{})
 	must(t, err)
 	return h
 }
 
 func TestOnlyEphemeralHostsThatStayAwayAreRemoved(t *testing.T) {
 	s, _ := newService(t)
-	enroll(t, s, "permanent", JoinTokenRequest{})
+	enroll(t, s, "permanent", admin.JoinTokenRequest{})
 	for _, name := range []string{"gone", "connected", "recent"} {
-		enroll(t, s, name, JoinTokenRequest{Ephemeral: true})
+		enroll(t, s, name, admin.JoinTokenRequest{Ephemeral: true})
 	}
 	c, elected := &coordinator{Service: s}, time.Now().Add(time.Hour)
 	s.observer.expires = elected
-	s.observer.last.hosts = map[string]FleetHost{"connected": {State: Connected}, "recent": {LastSeen: elected.Add(5 * time.Minute)}}
+	s.observer.last.hosts = map[string]admin.FleetHost{"connected": {State: admin.HostConnected}, "recent": {LastSeen: elected.Add(5 * time.Minute)}}
 	for minute := range 30 {
 		c.forgetEphemeral(t.Context(), elected.Add(time.Duration(minute)*time.Minute))
 		for name, want := range map[string]bool{"permanent": true, "connected": true, "gone": minute <= 15, "recent": minute <= 20} {
@@ -86,7 +87,7 @@ func TestAQuotaDelaysAHostAlsoBeyondItsCall(t *testing.T) {
 		packer.Add(nil, make([]byte, 3600), nil, time.Now().UnixMilli())
 		batch, err := packer.Batch(record.None, -1, -1, -1)
 		must(t, err)
-		rest, err := s.gateway.writer.serve(timedOut, enroll(t, s, name, JoinTokenRequest{}), "", Frame{Op: OpAppend, JSON: encode(Partition{Topic: "t"}), Data: batch})
+		rest, err := s.gateway.writer.serve(timedOut, enroll(t, s, name, admin.JoinTokenRequest{}), "", Frame{Op: OpAppend, JSON: encode(Partition{Topic: "t"}), Data: batch})
 		if must(t, err); rest.(time.Duration).Round(10*time.Minute) != want {
 			t.Errorf("host %s is told to wait %v, want about %v", name, rest, want)
 		}

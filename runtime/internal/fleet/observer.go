@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
 
@@ -20,17 +21,17 @@ const (
 
 // nodeObservation is what one node has heard from hosts.
 type nodeObservation struct {
-	Hosts   []FleetHost   `json:"hosts"`
-	Agents  []Agent       `json:"agents"`
-	Refused []RefusedHost `json:"refused,omitempty"`
-	Now     time.Time     `json:"now"` // so that LastSeen does not depend on its clock
+	Hosts   []admin.FleetHost   `json:"hosts"`
+	Agents  []Agent             `json:"agents"`
+	Refused []admin.RefusedHost `json:"refused,omitempty"`
+	Now     time.Time           `json:"now"` // so that LastSeen does not depend on its clock
 }
 
 // observation is that of all nodes. It is shared, and never changes.
 type observation struct {
-	hosts       map[string]FleetHost
+	hosts       map[string]admin.FleetHost
 	agents      []Agent
-	refused     []RefusedHost // by name
+	refused     []admin.RefusedHost // by name
 	unreachable []string
 }
 
@@ -50,10 +51,10 @@ func (o *observer) gather(ctx context.Context, hosts []row[storedHost]) observat
 	if time.Now().Before(o.expires) {
 		return o.last
 	}
-	next, sums := observation{hosts: make(map[string]FleetHost, len(hosts))}, agentSums{}
+	next, sums := observation{hosts: make(map[string]admin.FleetHost, len(hosts))}, agentSums{}
 	for _, stored := range hosts { // a node that has died no longer speaks for its hosts
 		if h, ok := o.last.hosts[stored.name]; ok {
-			h.State = Disconnected
+			h.State = admin.HostDisconnected
 			next.hosts[h.Name] = h
 		}
 	}
@@ -67,24 +68,24 @@ func (o *observer) gather(ctx context.Context, hosts []row[storedHost]) observat
 		next.refused = append(next.refused, reply.Value.Refused...)
 		for _, h := range reply.Value.Hosts {
 			h.LastSeen = asked.Add(h.LastSeen.Sub(reply.Value.Now))
-			if other := next.hosts[h.Name]; h.State == Connected || other.State != Connected && h.LastSeen.After(other.LastSeen) {
+			if other := next.hosts[h.Name]; h.State == admin.HostConnected || other.State != admin.HostConnected && h.LastSeen.After(other.LastSeen) {
 				h.Node = reply.Node.Name
 				next.hosts[h.Name] = h
 			}
 		}
 	}
 	next.agents = sums.sorted()
-	slices.SortStableFunc(next.refused, func(a, b RefusedHost) int { return cmp.Compare(a.Name, b.Name) })
-	next.refused = slices.CompactFunc(next.refused, func(a, b RefusedHost) bool { return a.Name == b.Name })
+	slices.SortStableFunc(next.refused, func(a, b admin.RefusedHost) int { return cmp.Compare(a.Name, b.Name) })
+	next.refused = slices.CompactFunc(next.refused, func(a, b admin.RefusedHost) bool { return a.Name == b.Name })
 	o.last, o.expires = next, time.Now().Add(max(minObservationAge, time.Duration(len(hosts))*observationAgePerHost))
 	return next
 }
 
-// complete adds the metadata to what was heard from a host, and judges its health.
-func (h *FleetHost) complete(stored row[storedHost], nodeStarted, now time.Time) {
+// completeHost adds the metadata to what was heard from a host, and sets its health.
+func completeHost(h *admin.FleetHost, stored row[storedHost], nodeStarted, now time.Time) {
 	s := stored.value
 	h.Name, h.Labels, h.Principal, h.Token, h.Joined, h.Local, h.Health = stored.name, s.Labels, s.Principal, s.Token, s.Joined, s.Local, OK
-	if h.State == Connected {
+	if h.State == admin.HostConnected {
 		for _, p := range h.Problems {
 			if h.Health == OK || p.Error && h.Health != Error {
 				if h.Health, h.Reason = Warning, p.Path+": "+p.Reason; p.Error {
@@ -99,7 +100,7 @@ func (h *FleetHost) complete(stored row[storedHost], nodeStarted, now time.Time)
 	}
 	h.Node, h.InRate, h.OutRate = "", 0, 0
 	if h.Stopping {
-		h.markStopped()
+		markStopped(h)
 		return
 	}
 	away := now.Sub(h.LastSeen)
@@ -107,26 +108,26 @@ func (h *FleetHost) complete(stored row[storedHost], nodeStarted, now time.Time)
 	if h.LastSeen.IsZero() {
 		away, h.Reason = min(now.Sub(nodeStarted), now.Sub(s.Joined)), "no running node has heard from it"
 	}
-	h.State, h.Health = Disconnected, Warning
+	h.State, h.Health = admin.HostDisconnected, Warning
 	if away >= SilentAfter {
-		h.State, h.Health = Silent, Error
+		h.State, h.Health = admin.HostSilent, Error
 	}
 }
 
-func (f *Fleet) sum() {
+func (f *View) sum() {
 	f.Totals.Hosts = len(f.Hosts)
 	f.Ledger = f.Removed.Ledger
 	maps.Copy(f.Topics, f.Removed.Topics)
 	for i := range f.Hosts {
 		h := &f.Hosts[i]
 		switch h.State {
-		case Stopped:
+		case admin.HostStopped:
 			f.Totals.Stopped++
-		case Left:
+		case admin.HostLeft:
 			f.Totals.Left++
-		case Silent:
+		case admin.HostSilent:
 			f.Totals.Silent++
-		case Connected:
+		case admin.HostConnected:
 			if f.Totals.Connected++; h.Health == Error {
 				f.Totals.Failing++
 			}

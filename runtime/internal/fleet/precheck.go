@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/text/servertext"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/runtime/internal/inprocess"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
@@ -49,7 +50,7 @@ type prechecks struct {
 
 // Precheck adds to the plan of a stored definition what would not work on its hosts. It has some of them
 // load it, since only a host knows its policy, its links and its environment.
-func (s *Service) Precheck(ctx context.Context, p *HostPlan, topology, stored string) error {
+func (s *Service) Precheck(ctx context.Context, p *admin.HostPlan, topology, stored string) error {
 	release, err := ReleaseOf(stored)
 	if err != nil {
 		return err
@@ -71,10 +72,10 @@ func (s *Service) Precheck(ctx context.Context, p *HostPlan, topology, stored st
 	for _, h := range asked {
 		switch why := refusals[h.Name]; why {
 		case "":
-		case h.topology(topology).Error:
-			p.addProblem(h.Name, "refuses this version and the previous one: "+why, false)
+		case h.Topology(topology).Error:
+			addProblem(p, h.Name, "refuses this version and the previous one: "+why, false)
 		default:
-			p.addProblem(h.Name, why, true)
+			addProblem(p, h.Name, why, true)
 		}
 	}
 	s.checkACLs(p, hosts, stored)
@@ -82,17 +83,17 @@ func (s *Service) Precheck(ctx context.Context, p *HostPlan, topology, stored st
 }
 
 // hostsOf returns the hosts on which a plan starts or changes something.
-func (s *Service) hostsOf(ctx context.Context, p *HostPlan) []FleetHost {
-	return slices.DeleteFunc(s.View(ctx, Query{}).Hosts, func(h FleetHost) bool {
+func (s *Service) hostsOf(ctx context.Context, p *admin.HostPlan) []admin.FleetHost {
+	return slices.DeleteFunc(s.View(ctx, Query{}).Hosts, func(h admin.FleetHost) bool {
 		_, starts := slices.BinarySearch(p.Start, h.Name)
 		_, changes := slices.BinarySearch(p.Change, h.Name)
-		return !starts && !changes || h.State == Left
+		return !starts && !changes || h.State == admin.HostLeft
 	})
 }
 
 // sample chooses at most limit connected hosts: first one for each policy, then one for each set of labels.
-func sample(hosts []FleetHost, limit int) []FleetHost {
-	connected := slices.DeleteFunc(slices.Clone(hosts), func(h FleetHost) bool { return h.State != Connected })
+func sample(hosts []admin.FleetHost, limit int) []admin.FleetHost {
+	connected := slices.DeleteFunc(slices.Clone(hosts), func(h admin.FleetHost) bool { return h.State != admin.HostConnected })
 	rank, seen := map[string]int{}, map[string]bool{}
 	for _, h := range connected {
 		for _, key := range []string{h.Policy + " " + h.Version, h.Policy + " " + h.Version + " " + topologies.FormatLabels(h.Labels)} {
@@ -102,20 +103,20 @@ func sample(hosts []FleetHost, limit int) []FleetHost {
 			seen[key] = true
 		}
 	}
-	slices.SortFunc(connected, func(a, b FleetHost) int { return cmp.Or(rank[a.Name]-rank[b.Name], cmp.Compare(a.Name, b.Name)) })
+	slices.SortFunc(connected, func(a, b admin.FleetHost) int { return cmp.Or(rank[a.Name]-rank[b.Name], cmp.Compare(a.Name, b.Name)) })
 	return connected[:min(len(connected), limit)]
 }
 
 // addProblem counts hosts with the same reason together. Beyond maxPlanProblems, it groups by severity.
-func (p *HostPlan) addProblem(host, reason string, isError bool) {
-	at := slices.IndexFunc(p.Problems, func(o PlanProblem) bool { return o.Reason == reason })
+func addProblem(p *admin.HostPlan, host, reason string, isError bool) {
+	at := slices.IndexFunc(p.Problems, func(o admin.PlanProblem) bool { return o.Reason == reason })
 	if at < 0 && len(p.Problems) >= maxPlanProblems {
 		reason = "has a further problem; fix those above, and plan again"
-		at = slices.IndexFunc(p.Problems, func(o PlanProblem) bool { return o.Reason == reason && o.Error == isError })
+		at = slices.IndexFunc(p.Problems, func(o admin.PlanProblem) bool { return o.Reason == reason && o.Error == isError })
 	}
 	if at < 0 {
 		at = len(p.Problems)
-		p.Problems = append(p.Problems, PlanProblem{Host: host, Reason: reason, Error: isError})
+		p.Problems = append(p.Problems, admin.PlanProblem{Host: host, Reason: reason, Error: isError})
 	}
 	p.Problems[at].Hosts++
 }
@@ -157,7 +158,7 @@ func (g *gateway) precheck(ctx context.Context, s *session, q prechecks) (answer
 
 // checkACLs warns of the hosts that may not write to a topic that one of their sinks names. It
 // cannot know the topics that events or a host's environment choose.
-func (s *Service) checkACLs(p *HostPlan, hosts []FleetHost, stored string) {
+func (s *Service) checkACLs(p *admin.HostPlan, hosts []admin.FleetHost, stored string) {
 	var definition deploy.Definition
 	if json.Unmarshal([]byte(stored), &definition) != nil {
 		return
@@ -182,7 +183,7 @@ func (s *Service) checkACLs(p *HostPlan, hosts []FleetHost, stored string) {
 				}
 				_, declared := t.Topic(topic)
 				if err := s.node.CheckWrite(inprocess.Identity{Caller: security.Principal(h.Principal), Host: h.Address}, topic, declared); err != nil {
-					p.addProblem(h.Name, "agent/"+name+"/sink/"+sink.Name+": "+err.Error(), false)
+					addProblem(p, h.Name, "agent/"+name+"/sink/"+sink.Name+": "+err.Error(), false)
 				}
 			}
 		}
@@ -192,7 +193,7 @@ func (s *Service) checkACLs(p *HostPlan, hosts []FleetHost, stored string) {
 var hostReference = regexp.MustCompile(`\$\{host:(name|label\.([^}:]+))(:-([^}]*))?\}`)
 
 // resolveOn replaces the ${host:…} that h has a value for.
-func resolveOn(h FleetHost, text string) string {
+func resolveOn(h admin.FleetHost, text string) string {
 	return hostReference.ReplaceAllStringFunc(text, func(reference string) string {
 		m := hostReference.FindStringSubmatch(reference)
 		switch value, has := h.Labels[m[2]]; {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/verdict"
 )
 
@@ -17,7 +18,7 @@ type progress struct {
 	checking, healthy                 int      // healthy are those of checking that run the version well
 	candidates                        []string // connected and not on trial; the healthy ones first
 	latecomers                        []string // connected, and joined after rollout.Filled
-	skipped                           []SkippedHost
+	skipped                           []admin.SkippedHost
 	vanished                          []string // ephemeral hosts on trial that went without notice; see settle
 	// Why a host on trial is not done, for one host each.
 	rejected, failing, pending string
@@ -27,19 +28,19 @@ type progress struct {
 }
 
 // look classifies hosts, which are in the order of Fleet.Hosts.
-func (r *rollout) look(hosts []FleetHost) (p progress) {
+func (r *rollout) look(hosts []admin.FleetHost) (p progress) {
 	var unhealthy []string
 	for i := range hosts {
 		h := &hosts[i]
-		stored, onTrial := h.stored(), r.onTrial(h.Name)
+		stored, onTrial := storedOf(h), r.onTrial(h.Name)
 		ahead := slices.Contains(h.Ahead, r.Topology)
 		if slices.Contains(h.Skips, r.Topology) || ahead && r.State != Running {
 			continue
 		}
-		if !onTrial && (h.State == Left || !ahead && r.Stable.on(stored).sameAgents(r.Target.on(stored))) {
+		if !onTrial && (h.State == admin.HostLeft || !ahead && r.Stable.on(stored).sameAgents(r.Target.on(stored))) {
 			continue
 		}
-		available := h.State == Connected && !h.Stopping
+		available := h.State == admin.HostConnected && !h.Stopping
 		if !onTrial && r.isLate(stored) {
 			if available {
 				p.latecomers = append(p.latecomers, h.Name)
@@ -54,7 +55,7 @@ func (r *rollout) look(hosts []FleetHost) (p progress) {
 		case onTrial:
 			p.classify(h, r.assignment(h.Name, stored))
 		case !available:
-			p.returning = p.returning || h.State == Disconnected
+			p.returning = p.returning || h.State == admin.HostDisconnected
 		case h.Health != OK:
 			unhealthy = append(unhealthy, h.Name)
 		default:
@@ -67,11 +68,11 @@ func (r *rollout) look(hosts []FleetHost) (p progress) {
 }
 
 // lookBack classifies the hosts of a rollout that has ended without waiting for them.
-func (r *rollout) lookBack(hosts []FleetHost) (p progress) {
+func (r *rollout) lookBack(hosts []admin.FleetHost) (p progress) {
 	for i := range hosts {
 		h := &hosts[i]
-		if want := r.assignment(h.Name, h.stored()); len(want.Agents) > 0 && h.State != Left {
-			if p.hosts++; h.State != Connected || h.Stopping {
+		if want := r.assignment(h.Name, storedOf(h)); len(want.Agents) > 0 && h.State != admin.HostLeft {
+			if p.hosts++; h.State != admin.HostConnected || h.Stopping {
 				p.offline++
 			}
 			p.classify(h, want)
@@ -80,14 +81,14 @@ func (r *rollout) lookBack(hosts []FleetHost) (p progress) {
 	return p
 }
 
-// stored is as much of the host's metadata as decides what it runs.
-func (h *FleetHost) stored() *storedHost {
+// storedOf is as much of the host's metadata as decides what it runs.
+func storedOf(h *admin.FleetHost) *storedHost {
 	return &storedHost{Local: h.Local, Joined: h.Joined, Welcome: Welcome{Labels: h.Labels}}
 }
 
-func (p *progress) classify(h *FleetHost, want Assignment) {
+func (p *progress) classify(h *admin.FleetHost, want Assignment) {
 	p.admitted++
-	t := h.topology(want.Topology)
+	t := h.Topology(want.Topology)
 	if events := h.Stranded + t.Draining; events > 0 {
 		p.stranded = fmt.Sprintf("host %s holds %d events of agents or channels that it no longer has; see sluice fleet describe %[1]s", h.Name, events)
 	}
@@ -100,9 +101,9 @@ func (p *progress) classify(h *FleetHost, want Assignment) {
 		p.skip(h.Name, "it has left")
 	case h.Stopping:
 		p.skip(h.Name, "it was stopped")
-	case h.State != Connected && h.Ephemeral && want.Trial:
+	case h.State != admin.HostConnected && h.Ephemeral && want.Trial:
 		p.vanished = append(p.vanished, h.Name)
-	case h.State != Connected:
+	case h.State != admin.HostConnected:
 		p.check(h)
 		p.pending = "host " + h.Name + " is not connected"
 	case refuses && t.Unchecked != "":
@@ -130,14 +131,14 @@ func (p *progress) classify(h *FleetHost, want Assignment) {
 	}
 }
 
-func (p *progress) check(h *FleetHost) {
+func (p *progress) check(h *admin.FleetHost) {
 	if p.checking++; p.checking == 1 || h.LastSeen.Before(p.oldestReport) {
 		p.oldestReport = h.LastSeen
 	}
 }
 
 func (p *progress) skip(host, reason string) {
-	p.skipped = append(p.skipped, SkippedHost{host, reason})
+	p.skipped = append(p.skipped, admin.SkippedHost{host, reason})
 }
 
 // settle applies the rules that depend on all hosts, such as the failure budget.
@@ -170,21 +171,13 @@ func (p *progress) settle(budget verdict.Budget) {
 	}
 }
 
-func (r *FleetRollout) count(p progress) {
+func countProgress(r *admin.FleetRollout, p progress) {
 	r.Hosts, r.Admitted, r.Updated, r.Offline = p.hosts, p.admitted, p.updated, p.offline
 	r.SkippedHosts, r.Skipped = len(p.skipped), firstOf(p.skipped, maxSkippedShown)
 }
 
-// HostFiltered is what interceptors and selectors had dropped in the sources that a host's
-// last change of a topology replaced.
-type HostFiltered struct {
-	Topology string `json:"topology"`
-	Version  int    `json:"version"` // that ran until then
-	Events   int64  `json:"events"`
-}
-
 // filteredOn sums what hosts have filtered out with the versions that r takes back.
-func (r *rollout) filteredOn(hosts []FleetHost) (events int64) {
+func (r *rollout) filteredOn(hosts []admin.FleetHost) (events int64) {
 	if !r.Revert && r.State != RollingBack && r.State != RolledBack {
 		return 0
 	}

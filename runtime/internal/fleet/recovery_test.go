@@ -14,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 
@@ -77,7 +78,7 @@ func TestALostHostReturnsAndARemovedOneDoesNot(t *testing.T) {
 		"joined before the upgrade": {upgraded, Membership{Joined: created}, ErrUnknownHost},
 		"joined after the upgrade":  {upgraded, Membership{Joined: later}, nil},
 	} {
-		token := storedToken{JoinToken: JoinToken{Created: created}, removals: c.token}
+		token := storedToken{JoinToken: admin.JoinToken{Created: created}, removals: c.token}
 		if err := token.checkReturn(digest, Hello{Membership: c.host}); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
 		}
@@ -89,7 +90,7 @@ func TestAHostGoesBackAGenerationOnlyWithANewToken(t *testing.T) {
 	older, newer := Generation{Cluster: "c"}, Generation{"c", lineage.Generation{Began: now}}
 	must(t, checkGeneration(newer, older, nil))
 	must(t, checkGeneration(Generation{Cluster: "other"}, newer, nil))
-	must(t, checkGeneration(older, newer, &storedToken{JoinToken: JoinToken{Created: now.Add(time.Second)}}))
+	must(t, checkGeneration(older, newer, &storedToken{JoinToken: admin.JoinToken{Created: now.Add(time.Second)}}))
 	if checkGeneration(older, newer, new(storedToken)) == nil {
 		t.Error("the older generation takes the host")
 	}
@@ -107,7 +108,7 @@ func TestAStandbyServesOnlyHostsOfItsOwn(t *testing.T) {
 func TestARehearsalGivesNoOrdersAndTakesNoRecords(t *testing.T) {
 	s, b := newService(t)
 	host := &session{reports: rate.NewLimiter(rate.Inf, 0)}
-	host.member.Store(&member{storedHost: enroll(t, s, "h", JoinTokenRequest{})})
+	host.member.Store(&member{storedHost: enroll(t, s, "h", admin.JoinTokenRequest{})})
 	must(t, b.Catalog.Controller().SetFence(t.Context(), lineage.Fence{Kind: lineage.Rehearsal}))
 	_, report := s.gateway.report(host, host.member.Load(), []byte("{}"))
 	_, write := s.gateway.serve(host, Frame{Op: OpAppend})

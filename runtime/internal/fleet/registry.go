@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/cluster/inventory"
 	"github.com/sluicehq/sluice/internal/period"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/deploy"
 )
 
@@ -74,7 +75,7 @@ func (r *Registry) alter(ctx context.Context, changes ...controller.ObjectChange
 }
 
 // CreateToken returns a new token with its secret, which is not stored.
-func (r *Registry) CreateToken(ctx context.Context, q JoinTokenRequest, author string) (t JoinToken, err error) {
+func (r *Registry) CreateToken(ctx context.Context, q admin.JoinTokenRequest, author string) (t admin.JoinToken, err error) {
 	err = backoff.Retry(ctx, afterConflict, func() (err error) {
 		t, err = r.createToken(ctx, q, author)
 		return err
@@ -82,10 +83,10 @@ func (r *Registry) CreateToken(ctx context.Context, q JoinTokenRequest, author s
 	return t, err
 }
 
-func (r *Registry) createToken(ctx context.Context, q JoinTokenRequest, author string) (JoinToken, error) {
-	ttl, err := q.check()
+func (r *Registry) createToken(ctx context.Context, q admin.JoinTokenRequest, author string) (admin.JoinToken, error) {
+	ttl, err := checkTokenRequest(q)
 	if err != nil {
-		return JoinToken{}, fmt.Errorf("%w: %w", deploy.ErrBadConfig, err)
+		return admin.JoinToken{}, fmt.Errorf("%w: %w", deploy.ErrBadConfig, err)
 	}
 	image := r.image()
 	var changes []controller.ObjectChange
@@ -94,12 +95,12 @@ func (r *Registry) createToken(ctx context.Context, q JoinTokenRequest, author s
 	inUse := len(image.Objects(r.hosts.kind)) > 0 || slices.ContainsFunc(r.tokens.all(image), func(t row[storedToken]) bool { return t.value.State != tokenRevoked })
 	if cert.value == nil || !inUse {
 		if cert.value, err = newCertificate(); err != nil {
-			return JoinToken{}, err
+			return admin.JoinToken{}, err
 		}
 		changes = append(changes, r.certificates.replace(cert, cert.value))
 	}
 	token := Token{strings.ToLower(crand.Text()[:8]), crand.Text(), Digest(cert.value.DER)}
-	t := JoinToken{JoinTokenRequest: q, ID: token.ID, Author: author, Created: time.Now()}
+	t := admin.JoinToken{JoinTokenRequest: q, ID: token.ID, Author: author, Created: time.Now()}
 	if rewound := image.Lineage().Rewound(); !t.Created.After(rewound) { // this node's clock is behind the controller's
 		t.Created = rewound.Add(time.Millisecond)
 	}
@@ -114,8 +115,8 @@ func (r *Registry) createToken(ctx context.Context, q JoinTokenRequest, author s
 }
 
 // Tokens lists all tokens, the oldest first.
-func (r *Registry) Tokens() []JoinToken {
-	image, hosts, list := r.image(), map[string]int{}, []JoinToken{}
+func (r *Registry) Tokens() []admin.JoinToken {
+	image, hosts, list := r.image(), map[string]int{}, []admin.JoinToken{}
 	for _, h := range r.hosts.all(image) {
 		hosts[h.value.Token]++
 	}
@@ -125,7 +126,7 @@ func (r *Registry) Tokens() []JoinToken {
 		t.State, t.Hosts = stored.value.since(rewound).state(), hosts[t.ID]
 		list = append(list, t)
 	}
-	slices.SortFunc(list, func(a, b JoinToken) int { return a.Created.Compare(b.Created) })
+	slices.SortFunc(list, func(a, b admin.JoinToken) int { return a.Created.Compare(b.Created) })
 	return list
 }
 
@@ -169,9 +170,9 @@ func (r *Registry) ephemeral(image *controller.Image, h *storedHost) bool {
 }
 
 // lastKnown describes one host, whose row must have a value.
-func (r *Registry) lastKnown(ctx context.Context, image *controller.Image, stored row[storedHost]) FleetHost {
+func (r *Registry) lastKnown(ctx context.Context, image *controller.Image, stored row[storedHost]) admin.FleetHost {
 	h := r.observer.gather(ctx, r.hosts.all(image)).hosts[stored.name]
-	h.complete(stored, r.observer.started, time.Now())
+	completeHost(&h, stored, r.observer.started, time.Now())
 	return h
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/load"
@@ -100,7 +101,7 @@ func (r Release) sameAgents(o Release) bool {
 	})
 }
 
-func planHosts(hosts []row[storedHost], from, to Release) (p HostPlan) {
+func planHosts(hosts []row[storedHost], from, to Release) (p admin.HostPlan) {
 	for _, h := range hosts {
 		switch was, is := from.on(h.value), to.on(h.value); {
 		case len(was.Agents)+len(is.Agents) == 0:

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 const (
@@ -19,22 +20,22 @@ const (
 // removedCounts are the last counts of a token's removed hosts. Each host is in either Recent or Older.
 type removedCounts struct {
 	// Recent, the oldest first, are kept apart because a host that joins again brings its counts back.
-	Recent []removedHost `json:"recent,omitempty"`
-	Older  RemovedHosts  `json:"older,omitzero"`
+	Recent []removedHost      `json:"recent,omitempty"`
+	Older  admin.RemovedHosts `json:"older,omitzero"`
 }
 
 type removedHost struct {
-	RemovedHost
+	admin.RemovedHost
 	ID     string           `json:"id"` // see removalIDLength
 	Ledger agent.Ledger     `json:"ledger"`
 	Topics map[string]int64 `json:"topics,omitempty"`
 }
 
 // with adds a host. What it held is unaccounted from now on.
-func (c removedCounts) with(digest string, last FleetHost, now time.Time) removedCounts {
+func (c removedCounts) with(digest string, last admin.FleetHost, now time.Time) removedCounts {
 	h := removedHost{
-		RemovedHost: RemovedHost{Name: last.Name, Removed: now, Stayed: last.Ledger.Held, DeadLetters: last.DeadLetters, UnreadBytes: last.UnreadBytes, Unreported: last.LastSeen.IsZero()},
-		ID:          digest[:removalIDLength], Ledger: last.Ledger, Topics: last.counts().Topics,
+		RemovedHost: admin.RemovedHost{Name: last.Name, Removed: now, Stayed: last.Ledger.Held, DeadLetters: last.DeadLetters, UnreadBytes: last.UnreadBytes, Unreported: last.LastSeen.IsZero()},
+		ID:          digest[:removalIDLength], Ledger: last.Ledger, Topics: countsOf(last.HostSummary).Topics,
 	}
 	h.Ledger.Held = 0
 	h.Ledger.Settle()
@@ -42,7 +43,7 @@ func (c removedCounts) with(digest string, last FleetHost, now time.Time) remove
 	if len(c.Recent) > maxRecentlyRemoved {
 		// Hosts with events stay longest: they are the ones that somebody may start again.
 		oldest := max(slices.IndexFunc(c.Recent, removedHost.isEmpty), 0)
-		c.Older.add(c.Recent[oldest].sum())
+		addRemoved(&c.Older, c.Recent[oldest].sum())
 		c.Recent = slices.Delete(c.Recent, oldest, oldest+1)
 	}
 	return c
@@ -61,16 +62,16 @@ func (c removedCounts) without(digests []string) (_ removedCounts, found bool) {
 
 func (h removedHost) isEmpty() bool { return h.Stayed+h.DeadLetters+h.UnreadBytes == 0 }
 
-func (h removedHost) sum() RemovedHosts {
-	sum := RemovedHosts{Hosts: 1, Stayed: h.Stayed, DeadLetters: h.DeadLetters, UnreadBytes: h.UnreadBytes, Ledger: h.Ledger, Topics: h.Topics}
+func (h removedHost) sum() admin.RemovedHosts {
+	sum := admin.RemovedHosts{Hosts: 1, Stayed: h.Stayed, DeadLetters: h.DeadLetters, UnreadBytes: h.UnreadBytes, Ledger: h.Ledger, Topics: h.Topics}
 	if h.Unreported {
 		sum.Unreported = 1
 	}
 	return sum
 }
 
-// add adds the counts of o to r, except Recent.
-func (r *RemovedHosts) add(o RemovedHosts) {
+// addRemoved adds the counts of o to r, except Recent.
+func addRemoved(r *admin.RemovedHosts, o admin.RemovedHosts) {
 	r.Hosts += o.Hosts
 	r.Unreported += o.Unreported
 	r.Stayed += o.Stayed
@@ -81,20 +82,20 @@ func (r *RemovedHosts) add(o RemovedHosts) {
 }
 
 // removedHosts sums the counts of all tokens.
-func (r *Registry) removedHosts(image *controller.Image) (sum RemovedHosts) {
+func (r *Registry) removedHosts(image *controller.Image) (sum admin.RemovedHosts) {
 	for _, token := range r.tokens.all(image) {
 		counts := token.value.RemovedCounts
 		if counts.Older.Hosts > 0 {
-			sum.add(counts.Older)
+			addRemoved(&sum, counts.Older)
 		}
 		for _, h := range counts.Recent {
-			sum.add(h.sum())
+			addRemoved(&sum, h.sum())
 			if !h.isEmpty() || h.Unreported {
 				sum.Recent = append(sum.Recent, h.RemovedHost)
 			}
 		}
 	}
-	slices.SortFunc(sum.Recent, func(a, b RemovedHost) int { return b.Removed.Compare(a.Removed) })
+	slices.SortFunc(sum.Recent, func(a, b admin.RemovedHost) int { return b.Removed.Compare(a.Removed) })
 	sum.Recent = firstOf(sum.Recent, maxRemovedShown)
 	return sum
 }

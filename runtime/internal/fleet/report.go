@@ -11,11 +11,12 @@ import (
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/text/servertext"
+	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 // Report is a host's state. Nothing in it is trusted.
 type Report struct {
-	HostSummary
+	admin.HostSummary
 	Agents   []Agent   `json:"agents,omitempty"`
 	Time     time.Time `json:"time"`
 	Assigned string    `json:"assigned"` // of the last Orders
@@ -123,7 +124,7 @@ func decodeReport(text []byte, host string) (r Report, err error) {
 			}
 		}
 	}
-	r.cleanStats()
+	cleanStats(&r.HostSummary)
 	return r, nil
 }
 
@@ -181,7 +182,7 @@ func (s agentSums) add(agents []Agent) {
 }
 
 // addAway counts a host that should run these agents, and tells nothing of them.
-func (s agentSums) addAway(h *FleetHost, assigned []Assignment) {
+func (s agentSums) addAway(h *admin.FleetHost, assigned []Assignment) {
 	for _, t := range assigned {
 		for _, a := range t.Agents {
 			key := [2]string{t.Topology, a.Name}

@@ -8,15 +8,16 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 func TestATokenFromBeforeARestoreAdmitsNoNewHost(t *testing.T) {
 	s, b := newService(t)
-	join := func(name string, token JoinToken, hello Hello) error {
-		_, _, err := s.enroll(t.Context(), login{name: name, secret: name, token: token.Token}, hello, FleetHost{})
+	join := func(name string, token admin.JoinToken, hello Hello) error {
+		_, _, err := s.enroll(t.Context(), login{name: name, secret: name, token: token.Token}, hello, admin.FleetHost{})
 		return err
 	}
-	old, err := s.CreateToken(t.Context(), JoinTokenRequest{Ephemeral: true}, "")
+	old, err := s.CreateToken(t.Context(), admin.JoinTokenRequest{Ephemeral: true}, "")
 	must(t, err)
 	must(t, join("member", old, Hello{}))
 	restore := controller.NewGeneration{ID: "g", Cause: lineage.Restore, Branch: old.Created.Add(1)}
@@ -30,7 +31,7 @@ func TestATokenFromBeforeARestoreAdmitsNoNewHost(t *testing.T) {
 	}
 	must(t, join("member", old, Hello{JoinedWith: old.ID}))
 	must(t, join("forgotten", old, Hello{JoinedWith: old.ID}))
-	fresh, err := s.CreateToken(t.Context(), JoinTokenRequest{}, "")
+	fresh, err := s.CreateToken(t.Context(), admin.JoinTokenRequest{}, "")
 	must(t, err)
 	must(t, join("new", fresh, Hello{}))
 }

@@ -6,12 +6,13 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 // rollout is the stored state of a topology on the hosts, which follow nothing else. Its methods
 // have no I/O and no clock.
 type rollout struct {
-	FleetRollout
+	admin.FleetRollout
 	Strategy Strategy `json:"strategy"`
 	// Revert says that the version is a rollback, which is never undone.
 	Revert bool `json:"revert,omitempty"`
@@ -28,7 +29,7 @@ type rollout struct {
 
 func newRollout(d *controller.Deployment, stable, target Release) rollout {
 	s := strategyOf(d)
-	return rollout{Strategy: s, Revert: d.Back > 0, Seen: d.Version, Stable: stable, Target: target, FleetRollout: FleetRollout{
+	return rollout{Strategy: s, Revert: d.Back > 0, Seen: d.Version, Stable: stable, Target: target, FleetRollout: admin.FleetRollout{
 		Topology: d.Name, Version: d.Version, Previous: stable.Version, Author: d.Author, Started: time.UnixMilli(d.At), State: Running, Stages: s.Stages,
 	}}
 }
@@ -63,7 +64,7 @@ func (r *rollout) advance(p progress, t *timers, now time.Time) bool {
 	s := r.Strategy
 	late := now.Sub(t.began) >= s.Timeout+s.Soak
 	p.settle(s.Budget)
-	r.count(p)
+	countProgress(&r.FleetRollout, p)
 	problem := cmp.Or(p.rejected, p.failing, p.pending)
 	if problem != "" {
 		t.lastUnhealthy = now

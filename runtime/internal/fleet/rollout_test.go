@@ -10,12 +10,13 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/verdict"
 )
 
 // playFleet runs a rollout with the stages 1 and 100%, a step each second, over the hosts that
 // fleetAt names. Each is connected and runs what it is assigned, until behave changes that.
-func playFleet(budget verdict.Budget, fleetAt func(second int) (hosts int), behave func(h *FleetHost, onTrial bool)) rollout {
+func playFleet(budget verdict.Budget, fleetAt func(second int) (hosts int), behave func(h *admin.FleetHost, onTrial bool)) rollout {
 	strategy := Strategy{Stages: []string{"1", "100%"}, Soak: 5 * time.Second, Timeout: 30 * time.Second, Budget: budget}
 	release := func(version int) Release {
 		return Release{Version: version, Agents: []AgentDefinition{{Name: "a", Files: []string{fmt.Sprint(version)}}}}
@@ -28,11 +29,11 @@ func playFleet(budget verdict.Budget, fleetAt func(second int) (hosts int), beha
 		for len(joined) < fleetAt(second) {
 			joined = append(joined, now)
 		}
-		hosts := make([]FleetHost, len(joined))
+		hosts := make([]admin.FleetHost, len(joined))
 		for i := range hosts {
 			h := &hosts[i]
-			h.Name, h.State, h.Health, h.LastSeen, h.Joined = fmt.Sprintf("h%03d", i), Connected, OK, now, joined[i]
-			h.Topologies = []HostTopology{{Name: "t", Version: r.assignment(h.Name, h.stored()).Version}}
+			h.Name, h.State, h.Health, h.LastSeen, h.Joined = fmt.Sprintf("h%03d", i), admin.HostConnected, OK, now, joined[i]
+			h.Topologies = []admin.HostTopology{{Name: "t", Version: r.assignment(h.Name, storedOf(h)).Version}}
 			behave(h, r.onTrial(h.Name))
 		}
 		now = now.Add(time.Second)
@@ -44,18 +45,18 @@ func playFleet(budget verdict.Budget, fleetAt func(second int) (hosts int), beha
 }
 
 func TestARolloutGoesPastHostsThatCannotCheckItWithinItsBudget(t *testing.T) {
-	leaves := func(h *FleetHost) { h.State, h.Stopping, h.Ephemeral = Left, true, true }
-	stops := func(h *FleetHost) { h.State, h.Stopping = Stopped, true }
-	vanishes := func(h *FleetHost) { h.State, h.Ephemeral = Disconnected, true }
-	failsAsBefore := func(h *FleetHost) { h.Topologies[0].Unchecked = "as before" }
-	refusesAsBefore := func(h *FleetHost) {
-		h.Topologies[0] = HostTopology{Name: "t", Wanted: 2, Error: "--allow-read", Unchecked: "as before"}
+	leaves := func(h *admin.FleetHost) { h.State, h.Stopping, h.Ephemeral = admin.HostLeft, true, true }
+	stops := func(h *admin.FleetHost) { h.State, h.Stopping = admin.HostStopped, true }
+	vanishes := func(h *admin.FleetHost) { h.State, h.Ephemeral = admin.HostDisconnected, true }
+	failsAsBefore := func(h *admin.FleetHost) { h.Topologies[0].Unchecked = "as before" }
+	refusesAsBefore := func(h *admin.FleetHost) {
+		h.Topologies[0] = admin.HostTopology{Name: "t", Wanted: 2, Error: "--allow-read", Unchecked: "as before"}
 	}
 	for name, c := range map[string]struct {
 		hosts  int
 		budget verdict.Budget
 		odd    string // the last digits of those that misbehave once they are on trial
-		behave func(*FleetHost)
+		behave func(*admin.FleetHost)
 		want   string
 	}{
 		"the first host leaves":         {8, "", "0", leaves, "done, 1 skipped"},
@@ -73,7 +74,7 @@ func TestARolloutGoesPastHostsThatCannotCheckItWithinItsBudget(t *testing.T) {
 		"it does so without a budget":   {8, "0", "0", vanishes, "rolling-back, 0 skipped: host h000 is not connected"},
 		"too many vanish":               {8, "", "357", vanishes, "rolling-back"},
 	} {
-		r := playFleet(c.budget, func(int) int { return c.hosts }, func(h *FleetHost, onTrial bool) {
+		r := playFleet(c.budget, func(int) int { return c.hosts }, func(h *admin.FleetHost, onTrial bool) {
 			if onTrial && strings.Contains(c.odd, h.Name[3:]) {
 				c.behave(h)
 			}
@@ -85,9 +86,9 @@ func TestARolloutGoesPastHostsThatCannotCheckItWithinItsBudget(t *testing.T) {
 }
 
 func TestASkippedFirstHostIsReplacedByOneOther(t *testing.T) {
-	r := playFleet("", func(int) int { return 8 }, func(h *FleetHost, onTrial bool) {
+	r := playFleet("", func(int) int { return 8 }, func(h *admin.FleetHost, onTrial bool) {
 		if h.Name == "h000" && onTrial {
-			h.State, h.Stopping = Stopped, true
+			h.State, h.Stopping = admin.HostStopped, true
 		} else if onTrial {
 			h.Topologies[0].Failing = "down"
 		}
@@ -99,9 +100,9 @@ func TestASkippedFirstHostIsReplacedByOneOther(t *testing.T) {
 
 func TestARolloutEndsWhileHostsKeepComingAndGoing(t *testing.T) {
 	withoutIt := 0
-	r := playFleet("", func(second int) int { return 4 + second }, func(h *FleetHost, _ bool) {
+	r := playFleet("", func(second int) int { return 4 + second }, func(h *admin.FleetHost, _ bool) {
 		if h.Name == "h003" {
-			h.State = Disconnected // as if it were another one each time
+			h.State = admin.HostDisconnected // as if it were another one each time
 		}
 		if h.Name >= "h020" && h.Topologies[0].Version != 2 {
 			withoutIt++
@@ -114,9 +115,9 @@ func TestARolloutEndsWhileHostsKeepComingAndGoing(t *testing.T) {
 
 func TestEphemeralHostsGetTimeToReturnAfterTheirNodeRestarts(t *testing.T) {
 	now := 0
-	r := playFleet("", func(second int) int { now = second; return 8 }, func(h *FleetHost, onTrial bool) {
+	r := playFleet("", func(second int) int { now = second; return 8 }, func(h *admin.FleetHost, onTrial bool) {
 		if onTrial && h.Name >= "h004" && now < 30 {
-			h.State, h.Ephemeral = Disconnected, true
+			h.State, h.Ephemeral = admin.HostDisconnected, true
 		}
 	})
 	if r.State != Done || r.SkippedHosts != 0 {
@@ -125,13 +126,13 @@ func TestEphemeralHostsGetTimeToReturnAfterTheirNodeRestarts(t *testing.T) {
 }
 
 func TestARollbackSumsWhatOnlyTheBadVersionFilteredOut(t *testing.T) {
-	hosts := make([]FleetHost, 3)
-	hosts[0].Filtered = []HostFiltered{{"t", 2, 30}, {"other", 2, 500}}
-	hosts[1].Filtered = []HostFiltered{{"t", 2, 4}}
-	hosts[2].Filtered = []HostFiltered{{"t", 1, 600}}
+	hosts := make([]admin.FleetHost, 3)
+	hosts[0].Filtered = []admin.HostFiltered{{"t", 2, 30}, {"other", 2, 500}}
+	hosts[1].Filtered = []admin.HostFiltered{{"t", 2, 4}}
+	hosts[2].Filtered = []admin.HostFiltered{{"t", 1, 600}}
 	for name, r := range map[string]rollout{
-		"automatic": {FleetRollout: FleetRollout{Topology: "t", Version: 2, Previous: 1, State: RollingBack}},
-		"by hand":   {FleetRollout: FleetRollout{Topology: "t", Version: 3, Previous: 2}, Revert: true},
+		"automatic": {FleetRollout: admin.FleetRollout{Topology: "t", Version: 2, Previous: 1, State: RollingBack}},
+		"by hand":   {FleetRollout: admin.FleetRollout{Topology: "t", Version: 3, Previous: 2}, Revert: true},
 	} {
 		if got := r.filteredOn(hosts); got != 34 {
 			t.Errorf("%s: got %d events, want 34", name, got)

@@ -19,6 +19,7 @@ import (
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/runtime/internal/inprocess"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
@@ -102,11 +103,11 @@ func (s *Service) Close() {
 
 // Plan says which hosts change if a topology gets this stored definition. It is nil if the
 // topology has nothing to do with hosts.
-func (s *Service) Plan(topology, stored string) (*HostPlan, error) {
+func (s *Service) Plan(topology, stored string) (*admin.HostPlan, error) {
 	return s.plan(s.image(), topology, stored)
 }
 
-func (s *Service) plan(image *controller.Image, topology, stored string) (*HostPlan, error) {
+func (s *Service) plan(image *controller.Image, topology, stored string) (*admin.HostPlan, error) {
 	var from Release
 	if r := s.rollouts.get(image, topology).value; r != nil {
 		from = r.Stable
@@ -119,7 +120,7 @@ func (s *Service) plan(image *controller.Image, topology, stored string) (*HostP
 }
 
 // Changed is Plan for the version that the Change in ctx has stored, with the rollout to follow.
-func (s *Service) Changed(ctx context.Context) *HostPlan {
+func (s *Service) Changed(ctx context.Context) *admin.HostPlan {
 	c, ok := ctx.Value(changeKey{}).(*Change)
 	if !ok || c.stored == nil {
 		return nil
@@ -204,17 +205,17 @@ type Query struct {
 }
 
 // View joins the metadata with what all nodes have heard from their hosts.
-func (s *Service) View(ctx context.Context, q Query) Fleet {
+func (s *Service) View(ctx context.Context, q Query) View {
 	image, now := s.image(), time.Now()
 	hosts, rollouts := s.hosts.all(image), s.rollouts.all(image)
-	f := Fleet{Hosts: make([]FleetHost, 0, len(hosts)), Rollouts: []FleetRollout{}, Topics: map[string]int64{}}
+	f := View{Fleet: admin.Fleet{Hosts: make([]admin.FleetHost, 0, len(hosts)), Rollouts: []admin.FleetRollout{}, Topics: map[string]int64{}}}
 	var seen observation
 	if len(hosts)+len(image.Objects(s.tokens.kind)) > 0 {
 		seen = s.observer.gather(ctx, hosts)
 	}
 	passive := s.standing().passive
 	for _, h := range seen.refused {
-		if passive == nil && seen.hosts[h.Name].State != Connected && (q.Name == "" || q.Name == h.Name) {
+		if passive == nil && seen.hosts[h.Name].State != admin.HostConnected && (q.Name == "" || q.Name == h.Name) {
 			f.Refused = append(f.Refused, h)
 		}
 	}
@@ -223,29 +224,29 @@ func (s *Service) View(ctx context.Context, q Query) Fleet {
 	for _, stored := range hosts {
 		h := seen.hosts[stored.name]
 		h.Ephemeral = s.ephemeral(image, stored.value)
-		h.complete(stored, s.observer.started, now)
+		completeHost(&h, stored, s.observer.started, now)
 		if s.revoked(image, stored.value) {
 			h.Health, h.Reason = Error, "its join token is revoked; give it a new one, or remove the host"
 		}
 		if passive != nil { // it is right for the host to be elsewhere
-			h.State, h.Health, h.Reason = Disconnected, OK, passive.Error()
-		} else if h.State != Connected && !h.Stopping {
+			h.State, h.Health, h.Reason = admin.HostDisconnected, OK, passive.Error()
+		} else if h.State != admin.HostConnected && !h.Stopping {
 			assigned, _ := assignments(rollouts, h.Name, stored.value)
 			sums.addAway(&h, assigned)
 		}
 		f.Hosts = append(f.Hosts, h)
 	}
 	f.Agents, f.Unreachable = sums.sorted(), seen.unreachable
-	slices.SortStableFunc(f.Hosts, func(a, b FleetHost) int { return rank(b.Health) - rank(a.Health) })
+	slices.SortStableFunc(f.Hosts, func(a, b admin.FleetHost) int { return rank(b.Health) - rank(a.Health) })
 	for _, r := range rollouts {
 		if shown := r.value.FleetRollout; q.Topology == "" || q.Topology == r.name {
 			if shown.State == Running {
 				p := r.value.look(f.Hosts)
 				p.settle(r.value.Strategy.Budget)
-				shown.count(p)
+				countProgress(&shown, p)
 			} else if shown.State == Done && r.value.Strategy.Timeout == 0 {
 				p := r.value.lookBack(f.Hosts)
-				shown.count(p)
+				countProgress(&shown, p)
 				shown.Reason = p.rejected
 			}
 			shown.Filtered = max(shown.Filtered, r.value.filteredOn(f.Hosts)) // some hosts follow after its end
@@ -253,8 +254,8 @@ func (s *Service) View(ctx context.Context, q Query) Fleet {
 		}
 	}
 	wanted := s.rollouts.get(image, q.Topology).value
-	f.Hosts = slices.DeleteFunc(f.Hosts, func(h FleetHost) bool {
-		has := q.Topology == "" || h.topology(q.Topology).Name != "" || wanted != nil && len(wanted.assignment(h.Name, h.stored()).Agents) > 0
+	f.Hosts = slices.DeleteFunc(f.Hosts, func(h admin.FleetHost) bool {
+		has := q.Topology == "" || h.Topology(q.Topology).Name != "" || wanted != nil && len(wanted.assignment(h.Name, storedOf(&h)).Agents) > 0
 		return q.Name != "" && q.Name != h.Name || !q.Selector.Matches(h.Labels) || !has
 	})
 	if q.Name == "" && q.Topology == "" && len(q.Selector) == 0 {

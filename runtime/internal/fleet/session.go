@@ -10,6 +10,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/sluicehq/sluice/internal/release"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/fleet/mux"
 )
 
@@ -153,9 +154,9 @@ func (t *sessions) observe() (o nodeObservation) {
 			continue
 		}
 		m := s.member.Load()
-		h := FleetHost{Name: s.name, State: Disconnected, Address: s.address, Version: m.version, Release: m.release, LastSeen: heard, HostSummary: report.HostSummary}
+		h := admin.FleetHost{Name: s.name, State: admin.HostDisconnected, Address: s.address, Version: m.version, Release: m.release, LastSeen: heard, HostSummary: report.HostSummary}
 		if !closed {
-			h.State = Connected
+			h.State = admin.HostConnected
 			sums.add(report.Agents)
 		}
 		o.Hosts = append(o.Hosts, h)

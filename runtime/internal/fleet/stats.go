@@ -3,18 +3,9 @@ package fleet
 import (
 	"math"
 	"slices"
-)
 
-// HostStats are the gauges of a host that a node would serve as metrics.
-type HostStats struct {
-	// Fill, from 0 to 1, is that of its fullest channel, and OldestSeconds the age of its oldest event.
-	Fill          float64 `json:"fill,omitempty"`
-	OldestSeconds float64 `json:"oldestSeconds,omitempty"`
-	// DiskUsed, from 0 to 1, is of the volume of its data directory.
-	DiskUsed float64 `json:"diskUsed,omitempty"`
-	// Causes are some of HostCauses, each once.
-	Causes []string `json:"causes,omitempty"`
-}
+	"github.com/sluicehq/sluice/runtime/admin"
+)
 
 // The kinds of a host's problems that have an alert of their own.
 const (
@@ -30,7 +21,7 @@ const (
 var HostCauses = []string{CauseStoreNotWritable, CauseDeadLetterQueueFull, CauseRestarted, CauseReloadRejected, CauseAuditLog, CauseEventsRejected}
 
 // AddComponents takes the stats that components have.
-func (s *HostSummary) AddComponents(agents []Agent) {
+func (s *Report) AddComponents(agents []Agent) {
 	for _, a := range agents {
 		for _, c := range a.Components {
 			s.UnreadBytes += c.UnreadBytes
@@ -45,7 +36,7 @@ const maxCount = 1 << 50
 
 func clampCount(n int64) int64 { return min(max(n, 0), maxCount) }
 
-func (s *HostSummary) cleanStats() {
+func cleanStats(s *admin.HostSummary) {
 	s.UnreadBytes = clampCount(s.UnreadBytes)
 	clampFloats(&s.Fill, &s.OldestSeconds, &s.DiskUsed)
 	s.Fill, s.DiskUsed = min(s.Fill, 1), min(s.DiskUsed, 1)
@@ -70,14 +61,14 @@ type Stats struct {
 	// Unaccounted adds absolute values, so that the errors of two hosts do not cancel out.
 	Unaccounted float64
 	// Worst has the greatest values among the connected hosts, and no Causes.
-	Worst          HostStats
+	Worst          admin.HostStats
 	MaxUnreadBytes int64 // likewise
 	// Causes counts the connected hosts.
 	Causes map[string]int
 }
 
 // StatsOf sums up the hosts of f.
-func StatsOf(f *Fleet) Stats {
+func StatsOf(f *admin.Fleet) Stats {
 	s := Stats{Causes: map[string]int{}}
 	// Counting the removed hosts keeps the sum from falling. What stayed on them is known, and no error of the ledger.
 	s.Unaccounted = math.Abs(float64(f.Removed.Ledger.Unaccounted - f.Removed.Stayed))
@@ -87,22 +78,22 @@ func StatsOf(f *Fleet) Stats {
 		s.UnreadBytes += h.UnreadBytes
 		s.Unaccounted += math.Abs(float64(h.Ledger.Unaccounted))
 		switch h.State {
-		case Stopped:
+		case admin.HostStopped:
 			s.OnStopped += clampCount(h.Ledger.Held)
-		case Left:
+		case admin.HostLeft:
 			s.OnLeft += clampCount(h.Ledger.Held)
 			s.UnreadOnLeft += h.UnreadBytes
 		default:
 			s.Undeployed += clampCount(h.Stranded)
 		}
-		if h.State == Connected {
+		if h.State == admin.HostConnected {
 			s.addConnected(h)
 		}
 	}
 	return s
 }
 
-func (s *Stats) addConnected(h *FleetHost) {
+func (s *Stats) addConnected(h *admin.FleetHost) {
 	s.MaxUnreadBytes = max(s.MaxUnreadBytes, h.UnreadBytes)
 	s.Worst.Fill = max(s.Worst.Fill, h.Fill)
 	s.Worst.OldestSeconds = max(s.Worst.OldestSeconds, h.OldestSeconds)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 const (
@@ -25,20 +26,20 @@ const (
 // the metadata, since the host will not repeat it to a node that restarts.
 type finalReport struct {
 	At time.Time `json:"at"`
-	HostSummary
+	admin.HostSummary
 }
 
 // replaces reports whether f counts instead of what was last heard of a disconnected host. A host also
 // reports while it drains, and that is all that the other nodes remember once its own node is down.
-func (f *finalReport) replaces(heard *FleetHost) bool {
+func (f *finalReport) replaces(heard *admin.FleetHost) bool {
 	if heard.Stopping {
-		return !bytes.Equal(encode(heard.counts()), encode(f.HostSummary)) // if they are equal, heard has more details
+		return !bytes.Equal(encode(countsOf(heard.HostSummary)), encode(f.HostSummary)) // if they are equal, heard has more details
 	}
 	return f.At.After(heard.LastSeen)
 }
 
-// counts returns s without what describes a running process.
-func (s HostSummary) counts() HostSummary {
+// countsOf returns s without what describes a running process.
+func countsOf(s admin.HostSummary) admin.HostSummary {
 	s.InRate, s.OutRate = 0, 0
 	s.Topologies, s.Problems, s.Ahead, s.Skips = nil, nil, nil, nil
 	s.Topics = sumTopics(maxStoredTopics, s.Topics)
@@ -59,20 +60,20 @@ func sumTopics(limit int, all ...map[string]int64) map[string]int64 {
 }
 
 // markStopped gives a host that has announced its stop its state and health.
-func (h *FleetHost) markStopped() {
-	h.State, h.Health, h.Reason = Stopped, OK, ""
+func markStopped(h *admin.FleetHost) {
+	h.State, h.Health, h.Reason = admin.HostStopped, OK, ""
 	if h.Ephemeral {
-		h.State = Left
+		h.State = admin.HostLeft
 	}
 	switch events := h.Ledger.Held + h.DeadLetters; {
-	case events == 0 && h.State == Left && h.UnreadBytes > 0:
+	case events == 0 && h.State == admin.HostLeft && h.UnreadBytes > 0:
 		h.Health, h.Reason = Error, fmt.Sprintf("it has left, and %d bytes of its files were not read; start it again to read them", h.UnreadBytes)
-	case events == 0 && h.State == Left && h.Ledger.Unaccounted > 0:
+	case events == 0 && h.State == admin.HostLeft && h.Ledger.Unaccounted > 0:
 		h.Health, h.Reason = Error, fmt.Sprintf("it has left, and %d of its events are unaccounted, as when a memory channel stops", h.Ledger.Unaccounted)
 	case events == 0 && h.ReadFailure != "":
 		h.Health, h.Reason = Error, "it has left, and "+h.ReadFailure
 	case events == 0:
-	case h.State == Left:
+	case h.State == admin.HostLeft:
 		h.Health, h.Reason = Error, fmt.Sprintf("it has left, and %d events stayed on it; start it again to deliver them", events)
 	default:
 		h.Health, h.Reason = Warning, fmt.Sprintf("it is stopped, and %d events wait for its next start", events)
@@ -121,7 +122,7 @@ func (g *gateway) updateFinalReports(ctx context.Context, sessions []*session, e
 		h := *old.value
 		h.Final = nil
 		if closed {
-			h.Final = &finalReport{heard, report.counts()}
+			h.Final = &finalReport{heard, countsOf(report.HostSummary)}
 			stopped = append(stopped, s)
 		}
 		changes = append(changes, g.hosts.replace(old, &h))

@@ -8,11 +8,13 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 // draining is the report of a host that has announced its stop, and delivered so many records.
-func draining(records int64) HostSummary {
-	return HostSummary{Stopping: true, Topics: map[string]int64{"logs": records}, Topologies: []HostTopology{{Name: "web"}}}
+func draining(records int64) admin.HostSummary {
+	return admin.HostSummary{Stopping: true, Topics: map[string]int64{"logs": records}, Topologies: []admin.HostTopology{{Name: "web"}}}
 }
 
 // drainingSession is one of the host "spot".
@@ -26,8 +28,8 @@ func drainingSession(records int64, heard time.Time) *session {
 func TestAFinalReportCountsAfterItsNodeHasDied(t *testing.T) {
 	for _, skew := range []time.Duration{-time.Minute, time.Minute} {
 		s, _ := newService(t)
-		enroll(t, s, "spot", JoinTokenRequest{Ephemeral: true})
-		s.observer.last.hosts = map[string]FleetHost{"spot": {Name: "spot", LastSeen: time.Now(), HostSummary: draining(10)}}
+		enroll(t, s, "spot", admin.JoinTokenRequest{Ephemeral: true})
+		s.observer.last.hosts = map[string]admin.FleetHost{"spot": {Name: "spot", LastSeen: time.Now(), HostSummary: draining(10)}}
 		g := &gateway{Registry: s.Registry}
 		must(t, g.storeFinalReport(t.Context(), drainingSession(141, time.Now().Add(skew))))
 		must(t, s.Remove(t.Context(), "spot"))
@@ -39,15 +41,15 @@ func TestAFinalReportCountsAfterItsNodeHasDied(t *testing.T) {
 
 func TestAFinalReportKeepsItsDetailsWhileANodeHasThem(t *testing.T) {
 	now := time.Unix(1e9, 0)
-	final := finalReport{now, draining(141).counts()}
-	if final.replaces(&FleetHost{LastSeen: now.Add(-time.Millisecond), HostSummary: draining(141)}) {
+	final := finalReport{now, countsOf(draining(141))}
+	if final.replaces(&admin.FleetHost{LastSeen: now.Add(-time.Millisecond), HostSummary: draining(141)}) {
 		t.Error("the stored counts replace the whole report")
 	}
 }
 
 func TestANodeThatReturnsKeepsALaterFinalReport(t *testing.T) {
 	s, _ := newService(t)
-	host := enroll(t, s, "spot", JoinTokenRequest{Ephemeral: true})
+	host := enroll(t, s, "spot", admin.JoinTokenRequest{Ephemeral: true})
 	g, now := &gateway{Registry: s.Registry}, time.Now()
 	must(t, g.storeFinalReport(t.Context(), drainingSession(141, now)))
 
@@ -65,7 +67,7 @@ func TestANodeThatReturnsKeepsALaterFinalReport(t *testing.T) {
 
 func TestAHostLearnsThatItsFinalReportIsNotStored(t *testing.T) {
 	s, _ := newService(t)
-	enroll(t, s, "spot", JoinTokenRequest{Ephemeral: true})
+	enroll(t, s, "spot", admin.JoinTokenRequest{Ephemeral: true})
 	must(t, s.Remove(t.Context(), "spot"))
 	g := &gateway{Registry: s.Registry}
 	if g.storeFinalReport(t.Context(), drainingSession(141, time.Now())) == nil {

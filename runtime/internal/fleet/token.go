@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/period"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -81,7 +82,7 @@ func (c *certificate) firstProducer(digest, token string) int64 {
 
 // storedToken is a token in the metadata. Its State is only ever "", expired or revoked.
 type storedToken struct {
-	JoinToken
+	admin.JoinToken
 	Digest string `json:"digest"`
 	Uses   int    `json:"uses,omitempty"` // counted only with MaxHosts
 	removals
@@ -144,7 +145,7 @@ var principalText = regexp.MustCompile(`^User:[^*\pC]+$`)
 
 const maxPrincipalBytes = len("User:") + 256
 
-func (q JoinTokenRequest) check() (ttl time.Duration, err error) {
+func checkTokenRequest(q admin.JoinTokenRequest) (ttl time.Duration, err error) {
 	switch ttl, err = time.ParseDuration(cmp.Or(q.TTL, period.JoinTokens.Default.String())); {
 	case err != nil || ttl < 0:
 		return 0, fmt.Errorf("ttl %.40q: want a duration such as 24h, or 0 for no expiry", q.TTL)

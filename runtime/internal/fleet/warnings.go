@@ -1,50 +1,20 @@
 package fleet
 
 import (
-	"fmt"
 	"maps"
-	"slices"
 	"sync"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/text/plural"
+	"github.com/sluicehq/sluice/runtime/admin"
 )
-
-// namedMax is how many names a warning lists.
-const namedMax = 5
-
-// Warnings name the hosts that wait for the operator, as after a restore.
-func (f Fleet) Warnings() (warnings []string) {
-	var ahead, topologies, refused []string
-	for _, h := range f.Hosts {
-		if h.State == Connected && len(h.Ahead) > 0 {
-			ahead, topologies = append(ahead, h.Name), append(topologies, h.Ahead...)
-		}
-	}
-	for _, h := range f.Refused {
-		refused = append(refused, h.Name)
-	}
-	if len(ahead) > 0 {
-		warnings = append(warnings, fmt.Sprintf("hosts keep a newer version of topology %s than the cluster has: %s; run sluice deploy with the current files", someOf(topologies), someOf(ahead)))
-	}
-	if len(refused) > 0 {
-		warnings = append(warnings, fmt.Sprintf("hosts are refused: %s; sluice fleet list says why", someOf(refused)))
-	}
-	return warnings
-}
-
-func someOf(names []string) string {
-	slices.Sort(names)
-	return plural.Some(slices.Compact(names), namedMax)
-}
 
 // Warnings are those of the hosts that turn to this node. It asks no other.
 func (s *Service) Warnings() []string {
-	var f Fleet
+	var f admin.Fleet
 	for _, session := range s.gateway.sessions.list("") {
 		session.mu.Lock()
 		if r := session.report; r != nil && !session.closed && len(r.Ahead) > 0 {
-			f.Hosts = append(f.Hosts, FleetHost{Name: session.name, State: Connected, HostSummary: r.HostSummary})
+			f.Hosts = append(f.Hosts, admin.FleetHost{Name: session.name, State: admin.HostConnected, HostSummary: r.HostSummary})
 		}
 		session.mu.Unlock()
 	}
@@ -66,7 +36,7 @@ type refusals struct {
 }
 
 type refusal struct {
-	RefusedHost
+	admin.RefusedHost
 	at time.Time
 }
 
@@ -78,11 +48,11 @@ func (r *refusals) note(l login, reason string, now time.Time) {
 		r.byName = map[string]refusal{}
 	}
 	if _, known := r.byName[l.name]; known || len(r.byName) < maxRefusals && CheckHostName(l.name) == nil {
-		r.byName[l.name] = refusal{RefusedHost{l.name, l.address, reason}, now}
+		r.byName[l.name] = refusal{admin.RefusedHost{l.name, l.address, reason}, now}
 	}
 }
 
-func (r *refusals) list(now time.Time) (hosts []RefusedHost) {
+func (r *refusals) list(now time.Time) (hosts []admin.RefusedHost) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.expire(now)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
@@ -31,7 +32,7 @@ type Node struct {
 	Tree    *supervise.Tree
 	// Drain is how long a removed agent may deliver nothing before it is stopped.
 	Drain time.Duration
-	// Policy is for fleet.HostSummary.
+	// Policy is for admin.HostSummary.
 	Policy string
 }
 
@@ -138,11 +139,11 @@ func (a *Agent) describe() fleet.Report {
 	a.reconciler.mu.Unlock()
 	a.Ledger.addTo(&r)
 	if wait := a.Topics.throttled(); wait > 0 {
-		r.Problems = append(r.Problems, fleet.HostProblem{Path: "host", Reason: fmt.Sprintf("a produce quota holds up its sinks for %s; raise the producer_byte_rate of its principal", wait.Round(time.Second))})
+		r.Problems = append(r.Problems, admin.HostProblem{Path: "host", Reason: fmt.Sprintf("a produce quota holds up its sinks for %s; raise the producer_byte_rate of its principal", wait.Round(time.Second))})
 	}
 	if a.config.Local {
 		for _, d := range a.node.Deployments.List() {
-			r.Topologies = append(r.Topologies, fleet.HostTopology{Name: d.Name})
+			r.Topologies = append(r.Topologies, admin.HostTopology{Name: d.Name})
 		}
 	}
 	return r

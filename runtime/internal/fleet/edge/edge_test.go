@@ -25,6 +25,7 @@ import (
 	"github.com/sluicehq/sluice/internal/release"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
 	"github.com/sluicehq/sluice/runtime/internal/inprocess"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
@@ -71,7 +72,7 @@ func startNode(t *testing.T) (_ *fleet.Service, address, joinToken string) {
 	t.Cleanup(func() { s.Close(); must(t, peers.Close()) })
 	address, err = s.Start("127.0.0.1:0")
 	must(t, err)
-	created, err := s.CreateToken(t.Context(), fleet.JoinTokenRequest{}, "")
+	created, err := s.CreateToken(t.Context(), admin.JoinTokenRequest{}, "")
 	must(t, err)
 	return s, address, created.Token
 }

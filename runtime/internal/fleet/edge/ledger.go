@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
 )
 
@@ -120,7 +121,7 @@ func (l *Ledger) addTo(r *fleet.Report) {
 		ledger := a.ledger(runs[name])
 		if r.Ledger.Add(ledger); !runs[name] && !a.isRenaming() && ledger.Held > 0 {
 			r.Stranded += ledger.Held
-			r.Problems = append(r.Problems, fleet.HostProblem{Path: "agent/" + cmp.Or(a.Name, name), Reason: fmt.Sprintf("does not run, and its channels hold %d events; deploy it again to deliver them", ledger.Held)})
+			r.Problems = append(r.Problems, admin.HostProblem{Path: "agent/" + cmp.Or(a.Name, name), Reason: fmt.Sprintf("does not run, and its channels hold %d events; deploy it again to deliver them", ledger.Held)})
 		}
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/sluicehq/sluice/internal/release"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/text/servertext"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -338,7 +339,7 @@ func (l *Link) serve(ctx context.Context, c *conn, host Host, proceed func() boo
 
 // fit cuts a report down to the limits, keeping errors before warnings and totals before details.
 func fit(r fleet.Report) fleet.Report {
-	var problems []fleet.HostProblem
+	var problems []admin.HostProblem
 	for _, isError := range []bool{true, false} {
 		for _, p := range r.Problems {
 			if p.Error == isError && len(problems) < fleet.MaxProblems {
@@ -350,7 +351,7 @@ func fit(r fleet.Report) fleet.Report {
 	r.Problems = problems
 	if text, _ := json.Marshal(r); len(text) > fleet.MaxReportBytes { // the call reports the error
 		r.Agents, r.Topics = nil, nil
-		r.Problems = append(r.Problems, fleet.HostProblem{Path: "host", Reason: "its components and topics do not fit in a report, so only totals are shown"})
+		r.Problems = append(r.Problems, admin.HostProblem{Path: "host", Reason: "its components and topics do not fit in a report, so only totals are shown"})
 	}
 	return r
 }

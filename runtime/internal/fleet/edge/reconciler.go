@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/text/servertext"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
 	"github.com/sluicehq/sluice/topologies"
@@ -77,9 +78,9 @@ type reconciler struct {
 
 	mu       sync.Mutex
 	wanted   map[string]revision // nil: what is saved
-	status   []fleet.HostTopology
+	status   []admin.HostTopology
 	lastGood map[string]fleet.LastGood
-	filtered []fleet.HostFiltered // the newest first; never changed in place
+	filtered []admin.HostFiltered // the newest first; never changed in place
 }
 
 func (r *reconciler) Assign(labels map[string]string, topologies []fleet.Assignment) {
@@ -101,7 +102,7 @@ func (r *reconciler) want(wanted map[string]revision) {
 }
 
 // Topologies says which versions the host runs, and which it cannot.
-func (r *reconciler) Topologies() []fleet.HostTopology {
+func (r *reconciler) Topologies() []admin.HostTopology {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.status
@@ -112,7 +113,7 @@ func (r *reconciler) reconcile(run *supervise.Run) {
 	for run.Proceed() {
 		r.pass(context.WithoutCancel(run.Ctx)) // a change drains memory channels
 		every := retryEvery
-		if len(r.retiring.byTopology) > 0 || slices.ContainsFunc(r.Topologies(), func(t fleet.HostTopology) bool { return t.Draining > 0 }) {
+		if len(r.retiring.byTopology) > 0 || slices.ContainsFunc(r.Topologies(), func(t admin.HostTopology) bool { return t.Draining > 0 }) {
 			every = drainEvery
 		}
 		select {
@@ -165,10 +166,10 @@ func (r *reconciler) pass(ctx context.Context) {
 			}
 		}
 	}
-	var status []fleet.HostTopology
+	var status []admin.HostTopology
 	for _, name := range slices.Sorted(maps.Keys(failures)) {
 		t := r.describe(name, wanted[name], failures[name])
-		if t.Error != "" && !slices.ContainsFunc(before, func(was fleet.HostTopology) bool { return was.Wanted == t.Wanted && was.Error == t.Error }) {
+		if t.Error != "" && !slices.ContainsFunc(before, func(was admin.HostTopology) bool { return was.Wanted == t.Wanted && was.Error == t.Error }) {
 			r.link.log.Warn("cannot run a version of a topology", "topology", name, "version", t.Wanted, "running", t.Version, "err", t.Error)
 		}
 		status = append(status, t)
@@ -176,7 +177,7 @@ func (r *reconciler) pass(ctx context.Context) {
 	r.mu.Lock()
 	r.status, r.lastGood = status, r.onDisk()
 	r.mu.Unlock()
-	sameButProgress := func(a, b fleet.HostTopology) bool {
+	sameButProgress := func(a, b admin.HostTopology) bool {
 		a.Draining, b.Draining = min(a.Draining, 1), min(b.Draining, 1)
 		return a == b
 	}
@@ -202,8 +203,8 @@ func (r *reconciler) known() []string {
 }
 
 // describe reports a topology's progress toward w; err is from applying w.
-func (r *reconciler) describe(name string, w revision, err error) fleet.HostTopology {
-	t := fleet.HostTopology{Name: name, Version: r.running[name].Version, Draining: r.retiring.events(name)}
+func (r *reconciler) describe(name string, w revision, err error) admin.HostTopology {
+	t := admin.HostTopology{Name: name, Version: r.running[name].Version, Draining: r.retiring.events(name)}
 	for _, a := range r.running[name].Agents {
 		if running, ok := r.node.Agent(a.Name); ok {
 			t.Draining += running.Report.Status().Draining

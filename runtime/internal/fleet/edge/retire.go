@@ -11,6 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
 )
 
@@ -51,14 +52,14 @@ func (r *retiring) addTo(report *fleet.Report) {
 		if events > 0 {
 			report.AbandonedEvents += events
 			reason := fmt.Sprintf("was removed, and its sources lost at least %d events that waited for a channel", events)
-			report.Problems = append(report.Problems, fleet.HostProblem{Path: "agent/" + name, Reason: reason})
+			report.Problems = append(report.Problems, admin.HostProblem{Path: "agent/" + name, Reason: reason})
 		}
 		if bytes == 0 {
 			continue
 		}
 		report.AbandonedBytes += bytes
 		reason := fmt.Sprintf("was removed with %d bytes of its files unread; deploy it again to read them", bytes)
-		report.Problems = append(report.Problems, fleet.HostProblem{Path: "agent/" + name, Reason: reason})
+		report.Problems = append(report.Problems, admin.HostProblem{Path: "agent/" + name, Reason: reason})
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/text/servertext"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
 )
 
@@ -118,7 +119,7 @@ func (a *Agent) LeftBehind() error {
 	return leftBehind(d.final.Load().HostSummary)
 }
 
-func leftBehind(s fleet.HostSummary) (err error) {
+func leftBehind(s admin.HostSummary) (err error) {
 	if s.Ledger.Held > 0 {
 		err = fmt.Errorf("%d events were not delivered, and stay on this ephemeral host; start it again to deliver them, and raise --drain if it needs more time", s.Ledger.Held)
 	}

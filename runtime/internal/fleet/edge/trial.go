@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
 	"github.com/sluicehq/sluice/runtime/internal/verdict"
 	"github.com/sluicehq/sluice/topologies"
@@ -23,7 +24,7 @@ type trial struct {
 type trials struct{ byTopology sync.Map }
 
 // check adds the verdicts to a report's topologies. observe is called only if there is a trial.
-func (all *trials) check(topologies []fleet.HostTopology, observe func() verdict.Snapshot) {
+func (all *trials) check(topologies []admin.HostTopology, observe func() verdict.Snapshot) {
 	observe = sync.OnceValue(observe)
 	for i := range topologies {
 		if t, ok := all.byTopology.Load(topologies[i].Name); ok {
@@ -32,7 +33,7 @@ func (all *trials) check(topologies []fleet.HostTopology, observe func() verdict
 	}
 }
 
-func (t *trial) check(report *fleet.HostTopology, is verdict.Snapshot, now time.Time) {
+func (t *trial) check(report *admin.HostTopology, is verdict.Snapshot, now time.Time) {
 	v := verdict.Check(t.before, is, t.plan, now.Sub(t.applied))
 	switch {
 	case len(v.Failing) > 0:
@@ -52,7 +53,7 @@ func (r *reconciler) noteFiltered(topology string, before verdict.Snapshot, plan
 	if plan.Count(topologies.Start, topologies.Restart, topologies.Adjust) == 0 && !stopsSource(plan) { // an undo first restores a version, and then gives it a new number
 		return
 	}
-	note := fleet.HostFiltered{Topology: topology, Version: r.running[topology].Version}
+	note := admin.HostFiltered{Topology: topology, Version: r.running[topology].Version}
 	for _, f := range verdict.FilteredBefore(before, plan) {
 		note.Events += f.Events
 	}
@@ -61,7 +62,7 @@ func (r *reconciler) noteFiltered(topology string, before verdict.Snapshot, plan
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.filtered = slices.DeleteFunc(slices.Clone(r.filtered), func(f fleet.HostFiltered) bool { return f.Topology == topology })
+	r.filtered = slices.DeleteFunc(slices.Clone(r.filtered), func(f admin.HostFiltered) bool { return f.Topology == topology })
 	if note.Events > 0 {
 		r.filtered = slices.Insert(r.filtered[:min(len(r.filtered), fleet.MaxComponents-1)], 0, note)
 	}

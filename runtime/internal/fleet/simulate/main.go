@@ -19,6 +19,7 @@ import (
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
 	"github.com/sluicehq/sluice/runtime/internal/fleet/edge"
 	"github.com/sluicehq/sluice/topologies"
@@ -71,7 +72,7 @@ func (h *host) Assign(_ map[string]string, assigned []fleet.Assignment) {
 		if len(t.Agents) == 0 {
 			continue
 		}
-		h.report.Topologies = append(h.report.Topologies, fleet.HostTopology{Name: t.Topology, Version: t.Version})
+		h.report.Topologies = append(h.report.Topologies, admin.HostTopology{Name: t.Topology, Version: t.Version})
 		for _, a := range t.Agents {
 			parsed, _, err := load.Read([]flume.File{{Name: "agent.yaml", Data: []byte(a.Files[0])}}, load.Options{})
 			if err != nil {
@@ -92,7 +93,7 @@ func (h *host) add(topology string, defined topologies.Agent, fails bool) {
 		if fails && d.Kind.Category == kinds.Sink {
 			c.Condition, c.OutRate = fleet.Condition{State: agent.Backoff, Health: fleet.Error, Reason: "simulated failure: <b>connection refused</b>"}, 0
 			a.Health, a.Reason = c.Health, c.Reason
-			h.report.Problems = append(h.report.Problems, fleet.HostProblem{Path: "agent/" + a.Name + "/sink/" + c.Name, Reason: c.Reason, Error: true})
+			h.report.Problems = append(h.report.Problems, admin.HostProblem{Path: "agent/" + a.Name + "/sink/" + c.Name, Reason: c.Reason, Error: true})
 		}
 		a.Components = append(a.Components, c)
 	}

@@ -3,8 +3,8 @@ package clusterstate
 import (
 	"strings"
 
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/deploy"
-	"github.com/sluicehq/sluice/runtime/internal/fleet"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -29,7 +29,7 @@ func edgeAgentsOf(deployed []deploy.Deployed) edgeAgents {
 }
 
 // topologiesOf names those that a host runs, or should. A name may repeat.
-func (e edgeAgents) topologiesOf(h *fleet.FleetHost) (names []string) {
+func (e edgeAgents) topologiesOf(h *admin.FleetHost) (names []string) {
 	for _, t := range h.Topologies {
 		if h.Local {
 			t.Name += " (local)" // as in the overview
@@ -45,7 +45,7 @@ func (e edgeAgents) topologiesOf(h *fleet.FleetHost) (names []string) {
 }
 
 // concerned names the topology that path belongs to, or else all those of the host.
-func (e edgeAgents) concerned(h *fleet.FleetHost, path string, all []string) []string {
+func (e edgeAgents) concerned(h *admin.FleetHost, path string, all []string) []string {
 	kind, rest, _ := strings.Cut(path, "/")
 	name, _, _ := strings.Cut(rest, "/")
 	a, deployed := e[name]

@@ -25,14 +25,14 @@ func (c *Collector) TopologyFailures(ctx context.Context, deployed []deploy.Depl
 	if err != nil {
 		return nil, err
 	}
-	var hosts []fleet.FleetHost
+	var hosts []admin.FleetHost
 	if c.o.Fleet != nil && s.Fleet != nil { // the snapshot has only one reason each, of a few hosts
 		hosts = c.o.Fleet.View(ctx, fleet.Query{}).Hosts
 	}
 	return groupFailures(s, hosts, deployed, name), nil
 }
 
-func groupFailures(s *Snapshot, hosts []fleet.FleetHost, deployed []deploy.Deployed, name string) []admin.TopologyFailures {
+func groupFailures(s *Snapshot, hosts []admin.FleetHost, deployed []deploy.Deployed, name string) []admin.TopologyFailures {
 	g := &grouper{only: name, groups: map[groupKey]*groupSoFar{}}
 	g.addNodes(s, deployed)
 	edge := edgeAgentsOf(deployed)
@@ -125,13 +125,13 @@ func topologiesOn(node string, s *Snapshot, deployed []deploy.Deployed) (names [
 	return names
 }
 
-func (g *grouper) addHost(h *fleet.FleetHost, edge edgeAgents) {
+func (g *grouper) addHost(h *admin.FleetHost, edge edgeAgents) {
 	if h.Health == fleet.OK {
 		return
 	}
 	all := edge.topologiesOf(h)
 	explained := false // whether h.Reason is one of its problems
-	if h.State == fleet.Connected {
+	if h.State == admin.HostConnected {
 		for _, p := range h.Problems {
 			c := admin.Condition{admin.HealthWarning, p.Reason}
 			if p.Error {

@@ -22,8 +22,8 @@ func lines(all []admin.TopologyFailures) (list []string) {
 	return list
 }
 
-func failingHost(name string, problems ...fleet.HostProblem) fleet.FleetHost {
-	h := fleet.FleetHost{Name: name, State: fleet.Connected, Health: fleet.Error, Labels: map[string]string{"role": "web"}}
+func failingHost(name string, problems ...admin.HostProblem) admin.FleetHost {
+	h := admin.FleetHost{Name: name, State: admin.HostConnected, Health: fleet.Error, Labels: map[string]string{"role": "web"}}
 	h.Problems, h.Reason = problems, problems[0].Path+": "+problems[0].Reason
 	return h
 }
@@ -39,14 +39,14 @@ func TestFailuresAreGroupedByReasonAndTheWorstComeFirst(t *testing.T) {
 		{Name: "web", Selectors: map[string]string{"w": "role=web"}},
 		{Name: "db", Selectors: map[string]string{"d": "role=db"}},
 	}
-	var hosts []fleet.FleetHost
+	var hosts []admin.FleetHost
 	for _, name := range strings.Fields("a b c d e f g") {
 		hosts = append(hosts, failingHost(name,
-			fleet.HostProblem{Path: "agent/w/source/log", Reason: "open /logs/" + name + ".log as " + name + ": denied", Error: true},
-			fleet.HostProblem{Path: "agent/w/sink/out", Reason: "12 events wait"}))
+			admin.HostProblem{Path: "agent/w/source/log", Reason: "open /logs/" + name + ".log as " + name + ": denied", Error: true},
+			admin.HostProblem{Path: "agent/w/sink/out", Reason: "12 events wait"}))
 	}
-	hosts = append(hosts, failingHost("h", fleet.HostProblem{Path: "topology/web", Reason: "version 2 does not run", Error: true}),
-		fleet.FleetHost{Name: "away", State: fleet.Silent, Health: fleet.Error, Reason: "not heard from", Labels: map[string]string{"role": "db"}})
+	hosts = append(hosts, failingHost("h", admin.HostProblem{Path: "topology/web", Reason: "version 2 does not run", Error: true}),
+		admin.FleetHost{Name: "away", State: admin.HostSilent, Health: fleet.Error, Reason: "not heard from", Labels: map[string]string{"role": "db"}})
 
 	want := []string{
 		"web: error agent/w/source/log on 7 [a b c d e]: open /logs/a.log as a: denied",
@@ -65,9 +65,9 @@ func TestFailuresAreGroupedByReasonAndTheWorstComeFirst(t *testing.T) {
 }
 
 func TestATopologyListsALimitedNumberOfReasons(t *testing.T) {
-	var hosts []fleet.FleetHost
+	var hosts []admin.FleetHost
 	for i := range 50 {
-		hosts = append(hosts, failingHost(fmt.Sprint("h", i), fleet.HostProblem{Path: "topology/web", Reason: strings.Repeat("x", i+1)}))
+		hosts = append(hosts, failingHost(fmt.Sprint("h", i), admin.HostProblem{Path: "topology/web", Reason: strings.Repeat("x", i+1)}))
 	}
 	got := groupFailures(new(Snapshot), hosts, nil, "")[0]
 	if len(got.Failures) != groupsMax || got.Omitted != 50-groupsMax {

@@ -19,7 +19,7 @@ const hostFailuresMax = 20
 func HostReport(local Local) (r fleet.Report) {
 	agents, failures := describeAgents(local, time.Now())
 	for _, f := range failures {
-		r.Problems = append(r.Problems, fleet.HostProblem{Path: f.Path, Reason: f.Reason, Error: f.Health == admin.HealthError})
+		r.Problems = append(r.Problems, admin.HostProblem{Path: f.Path, Reason: f.Reason, Error: f.Health == admin.HealthError})
 	}
 	condition := func(state agent.State, c admin.Condition) fleet.Condition {
 		return fleet.Condition{State: state, Health: string(c.Health), Reason: servertext.OneLine(c.Reason)}
@@ -73,7 +73,7 @@ func hostAgent(reported fleet.Agent) *admin.AgentState {
 	return &a
 }
 
-func (s *Snapshot) addFleet(f fleet.Fleet) {
+func (s *Snapshot) addFleet(f fleet.View) {
 	for _, h := range f.Refused[:min(len(f.Refused), hostFailuresMax)] {
 		s.Failures = append(s.Failures, admin.Failure{Condition: admin.Condition{admin.HealthWarning, "host " + h.Name + " is refused: " + h.Reason}, Subject: clusterID})
 	}
@@ -85,7 +85,7 @@ func (s *Snapshot) addFleet(f fleet.Fleet) {
 	for _, sum := range f.Agents {
 		s.Agents = append(s.Agents, edgeAgent(sum))
 	}
-	unwell := slices.DeleteFunc(f.Hosts, func(h fleet.FleetHost) bool { return h.Health == fleet.OK })
+	unwell := slices.DeleteFunc(f.Hosts, func(h admin.FleetHost) bool { return h.Health == fleet.OK })
 	for i, h := range unwell {
 		if i == hostFailuresMax {
 			reason := plural.Irregular(len(unwell)-i, "more host needs", "more hosts need") + " attention; see sluice fleet list"

@@ -17,7 +17,6 @@ import (
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/internal/topic/offsetgap"
 	"github.com/sluicehq/sluice/runtime/admin"
-	"github.com/sluicehq/sluice/runtime/internal/fleet"
 )
 
 // The categories of components.
@@ -99,7 +98,7 @@ type Snapshot struct {
 	Failures   []admin.Failure // the worst first
 	Ledger     agent.Ledger
 
-	Fleet *fleet.FleetTotals // nil without edge hosts
+	Fleet *admin.FleetTotals // nil without edge hosts
 
 	components map[string]counts // by ID
 	visibility Visibility        // zero unless it comes from Visible
