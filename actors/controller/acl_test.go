@@ -37,9 +37,9 @@ func TestACLsAndUsersSurviveTheLogAndASnapshot(t *testing.T) {
 		if got := image.ACLs().All(); !slices.Equal(got, []ACL{readACL(`a"<é`), readACL("b")}) {
 			t.Errorf("%s: ACLs %v", name, got)
 		}
-		c, ok := image.Credential("alice", "SCRAM-SHA-256")
-		if !ok || !reflect.DeepEqual(c, credential("x")["SCRAM-SHA-256"]) || image.UserSeed() != "s" || !slices.Equal(image.Users(), []string{"alice"}) {
-			t.Errorf("%s: credential %v, seed %q, users %q", name, c, image.UserSeed(), image.Users())
+		c, ok := image.Users().Credential("alice", "SCRAM-SHA-256")
+		if !ok || !reflect.DeepEqual(c, credential("x")["SCRAM-SHA-256"]) || image.Users().Seed() != "s" || !slices.Equal(image.Users().Names(), []string{"alice"}) {
+			t.Errorf("%s: credential %v, seed %q, users %q", name, c, image.Users().Seed(), image.Users().Names())
 		}
 		for _, c := range changes {
 			if c.Configs == nil {
@@ -95,7 +95,7 @@ func TestInitialUsersAreTakenOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.decide(initial, Input{})
-	if c, _ := m.now().Credential("bob", "SCRAM-SHA-256"); string(c.Salt) != "own" || !slices.Equal(m.now().Users(), []string{"bob"}) {
+	if c, _ := m.now().Users().Credential("bob", "SCRAM-SHA-256"); string(c.Salt) != "own" || !slices.Equal(m.now().Users().Names(), []string{"bob"}) {
 		t.Errorf("users %q, bob's salt %q", m.now().Users(), c.Salt)
 	}
 	if err := m.decide(remove, Input{})[0].Err; !errors.Is(err, kerr.ResourceNotFound) {

@@ -12,7 +12,7 @@ func (m *machine) assign(in Input) {
 	wanted := map[Assignment]bool{}
 	for _, d := range m.now().Deployments() {
 		for n := range d.Agents {
-			for _, instance := range m.instances(d.Name, &d.Agents[n]) {
+			for _, instance := range instancesOf(m.now(), d.Name, &d.Agents[n]) {
 				key := Assignment{Topology: d.Name, Agent: d.Agents[n].Name, Instance: instance}
 				wanted[key] = true
 				m.assignOne(&d.Agents[n], key, in)
@@ -27,12 +27,12 @@ func (m *machine) assign(in Input) {
 	}
 }
 
-// instances are the numbers of the instances that an agent has.
-func (m *machine) instances(topology string, a *Agent) []int32 {
+// instancesOf are the numbers of the instances that an agent has.
+func instancesOf(image *Image, topology string, a *Agent) []int32 {
 	var list []int32
 	if a.Every {
-		for _, b := range m.now().Brokers {
-			_, running := m.now().assignment(Assignment{Topology: topology, Agent: a.Name, Instance: b.Node})
+		for _, b := range image.Brokers {
+			_, running := image.assignment(Assignment{Topology: topology, Agent: a.Name, Instance: b.Node})
 			if b.State != Gone && !b.ControllerOnly && (!b.Remove || running && a.keeps(b)) {
 				list = append(list, b.Node)
 			}
@@ -47,11 +47,11 @@ func (m *machine) instances(topology string, a *Agent) []int32 {
 
 func (m *machine) assignOne(a *Agent, key Assignment, in Input) {
 	is, running := m.now().assignment(key)
-	if running && is.Waits != 0 && m.stopped(is.Waits, in) {
+	if running && is.Waits != 0 && hasStopped(m.now(), is.Waits, in) {
 		is.Waits = 0
 		m.stage(change{Assigned: &is})
 	}
-	next := m.nodeFor(a, key, is, running, in)
+	next := nodeFor(m.now(), a, key, is, running, in)
 	if next == 0 || running && next == is.Node {
 		return
 	}
@@ -59,21 +59,21 @@ func (m *machine) assignOne(a *Agent, key Assignment, in Input) {
 	switch {
 	case running && is.Waits != 0 && is.Waits != next:
 		key.Waits = is.Waits // the node between has not begun
-	case running && is.Waits == 0 && !m.stopped(is.Node, in):
+	case running && is.Waits == 0 && !hasStopped(m.now(), is.Node, in):
 		key.Waits = is.Node
 	}
 	m.stage(change{Assigned: &key})
 }
 
-// stopped says whether a node certainly runs nothing that it is not assigned.
-func (m *machine) stopped(node int32, in Input) bool {
-	b, ok := m.now().Broker(node)
+// hasStopped says whether a node certainly runs nothing that it is not assigned.
+func hasStopped(image *Image, node int32, in Input) bool {
+	b, ok := image.Broker(node)
 	return !ok || b.State == Gone || b.State == Fenced && in.expired(node)
 }
 
 // nodeFor is the node that shall run an instance; 0: none can, or not yet.
-func (m *machine) nodeFor(a *Agent, key, is Assignment, running bool, in Input) int32 {
-	b, known := m.now().Broker(is.Node)
+func nodeFor(image *Image, a *Agent, key, is Assignment, running bool, in Input) int32 {
+	b, known := image.Broker(is.Node)
 	switch {
 	case a.Every:
 		return key.Instance
@@ -84,7 +84,7 @@ func (m *machine) nodeFor(a *Agent, key, is Assignment, running bool, in Input) 
 	case running && known && b.State == Fenced && !in.expired(is.Node):
 		return is.Node // it may still run there
 	}
-	return m.bestNode(key, in)
+	return bestNode(image, key, in)
 }
 
 // keeps says whether an agent stays on a node that others leave: what it holds
@@ -93,9 +93,9 @@ func (m *machine) nodeFor(a *Agent, key, is Assignment, running bool, in Input) 
 func (a *Agent) keeps(b Broker) bool { return a.Pinned && b.State != Gone && !b.Abandon }
 
 // bestNode is the live node with the fewest instances of the agent, then of any.
-func (m *machine) bestNode(key Assignment, in Input) int32 {
+func bestNode(image *Image, key Assignment, in Input) int32 {
 	same, all := map[int32]int{}, map[int32]int{}
-	for _, a := range m.now().assigned {
+	for _, a := range image.assigned {
 		all[a.Node]++
 		if a.Topology == key.Topology && a.Agent == key.Agent {
 			same[a.Node]++
@@ -106,7 +106,7 @@ func (m *machine) bestNode(key Assignment, in Input) int32 {
 	var id TopicID
 	h.Sum(id[:0])
 	best := int32(0)
-	for _, node := range in.responsive(m.now().Live(), 1) {
+	for _, node := range in.responsive(image.Live(), 1) {
 		if best == 0 || cmp.Or(
 			cmp.Compare(same[node], same[best]), cmp.Compare(all[node], all[best]),
 			cmp.Compare(weight(id, key.Instance, best), weight(id, key.Instance, node)),

@@ -39,7 +39,7 @@ func newCandidates(image *Image, in Input) (c candidates) {
 		c[tier] = append(c[tier], b.Node)
 	}
 	for _, node := range image.Founders {
-		if _, registered := image.Broker(node); !registered && !image.dedicatedControllers() {
+		if _, registered := image.Broker(node); !registered && !dedicatedControllers(image) {
 			c[tierDown] = append(c[tierDown], node)
 		}
 	}

@@ -36,7 +36,7 @@ func (m *machine) alter(a Alteration) error {
 	if a.Kind == pauseResource {
 		return m.setPauses(a)
 	}
-	if err := m.checkResource(a.Resource); err != nil {
+	if err := checkResource(m.now(), a.Resource); err != nil {
 		return err
 	}
 	old := m.now().Configs(a.Resource)
@@ -77,16 +77,16 @@ func (m *machine) alter(a Alteration) error {
 }
 
 // checkResource says why there is no such resource to have configs.
-func (m *machine) checkResource(r Resource) error {
+func checkResource(image *Image, r Resource) error {
 	switch r.Kind {
 	case TopicResource:
 		if err := CheckName(r.Name); err != nil {
 			return err
 		}
-		_, err := m.topic(r.Name)
+		_, err := topicNamed(image, r.Name)
 		return err
 	case BrokerResource:
-		return m.checkBroker(r.Name)
+		return checkBroker(image, r.Name)
 	case GroupResource:
 		if r.Name == "" {
 			return refuse(kerr.InvalidRequest, "the group name is empty")
@@ -96,7 +96,7 @@ func (m *machine) checkResource(r Resource) error {
 	return refuse(kerr.InvalidRequest, "resource type %q has no configs", r.Kind)
 }
 
-func (m *machine) checkBroker(name string) error {
+func checkBroker(image *Image, name string) error {
 	if name == "" {
 		return nil // all of them
 	}
@@ -105,7 +105,7 @@ func (m *machine) checkBroker(name string) error {
 		return refuse(kerr.InvalidRequest, "%q is not a broker id", name)
 	}
 	node := brokerid.Node(int32(id))
-	if _, ok := m.now().Broker(node); !ok || m.now().ResourceOf(node).Name != name {
+	if _, ok := image.Broker(node); !ok || image.ResourceOf(node).Name != name {
 		return refuse(kerr.InvalidRequest, "there is no broker %s", name)
 	}
 	return nil

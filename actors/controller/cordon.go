@@ -45,7 +45,7 @@ func (r Ref) ReportCordon(ctx context.Context, cordoned bool) error {
 }
 
 // checkCordons refuses replicas on a cordoned node, except the current ones.
-func (i *Image) checkCordons(replicas, current []int32) error {
+func checkCordons(i *Image, replicas, current []int32) error {
 	for _, node := range replicas {
 		if i.Cordoned(node) && !slices.Contains(current, node) {
 			return refuse(kerr.InvalidReplicaAssignment, "the assignment includes broker %d, but all its log directories are cordoned", brokerid.Of(node))
@@ -55,7 +55,7 @@ func (i *Image) checkCordons(replicas, current []int32) error {
 }
 
 // checkUncordoned refuses a factor above the available nodes, if cordons have lowered their number.
-func (i *Image) checkUncordoned(factor, available int) error {
+func checkUncordoned(i *Image, factor, available int) error {
 	for _, b := range i.Brokers {
 		if factor > available && b.State != Gone && i.Cordoned(b.Node) {
 			return refuse(kerr.InvalidReplicationFactor,

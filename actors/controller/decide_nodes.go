@@ -117,10 +117,10 @@ func (m *machine) drainNode(q Drain, in Input) error {
 			b.State = Alive
 		}
 	case q.Remove:
-		if err := m.checkRemoval(b, q.Abandon); err != nil {
+		if err := checkRemoval(m.now(), b, q.Abandon); err != nil {
 			return err
 		}
-		if err := m.checkRoomWithout(b, in); err != nil {
+		if err := checkRoomWithout(m.now(), b, in); err != nil {
 			return err
 		}
 		b.Remove, b.Abandon = true, q.Abandon
@@ -144,26 +144,26 @@ func (m *machine) drainNode(q Drain, in Input) error {
 }
 
 // checkRemoval says why what is on a node would have no other place.
-func (m *machine) checkRemoval(b Broker, abandon bool) error {
+func checkRemoval(image *Image, b Broker, abandon bool) error {
 	node := b.Node
-	stay := slices.DeleteFunc(m.now().liveStores(), func(n int32) bool { return n == node })
+	stay := slices.DeleteFunc(image.liveStores(), func(n int32) bool { return n == node })
 	if len(stay) == 0 {
-		if err := m.now().checkDrains(1, node); err != nil {
+		if err := checkDrains(image, 1, node); err != nil {
 			return err
 		}
-		if slices.ContainsFunc(m.now().Brokers, func(o Broker) bool { return o.Node != node && o.Live() }) {
+		if slices.ContainsFunc(image.Brokers, func(o Broker) bool { return o.Node != node && o.Live() }) {
 			return refuse(kerr.InvalidRequest, "without node %d no live node has a Kafka listener, so none could hold partitions: first start one with --kafka", brokerid.Of(node))
 		}
 		return refuse(kerr.InvalidRequest, "node %d is the last live node", brokerid.Of(node))
 	}
-	for _, t := range m.now().sorted {
+	for _, t := range image.sorted {
 		for n := range t.Partitions {
 			p := &t.Partitions[n]
 			if !slices.Contains(WantedReplicas(p), node) || len(WantedReplicas(p)) <= len(stay) {
 				continue
 			}
-			if needed := m.now().replicasNeeded(p, node); needed > len(stay) {
-				if err := m.now().checkDrains(needed, node); err != nil {
+			if needed := replicasNeeded(image, p, node); needed > len(stay) {
+				if err := checkDrains(image, needed, node); err != nil {
 					return err
 				}
 				if len(p.WantedListed()) <= len(stay) {
@@ -174,8 +174,8 @@ func (m *machine) checkRemoval(b Broker, abandon bool) error {
 			}
 		}
 	}
-	for _, a := range m.now().AssignedTo(node) {
-		agent := m.now().agent(a)
+	for _, a := range image.AssignedTo(node) {
+		agent := image.agent(a)
 		switch {
 		case agent.Node == node:
 			return refuse(kerr.InvalidRequest, "agent %s is pinned to node %d: deploy it with another placement first", a.Agent, brokerid.Of(node))
@@ -187,16 +187,16 @@ func (m *machine) checkRemoval(b Broker, abandon bool) error {
 }
 
 // checkRoomWithout says why the other nodes cannot store the replicas of one that is to be removed.
-func (m *machine) checkRoomWithout(b Broker, in Input) error {
+func checkRoomWithout(image *Image, b Broker, in Input) error {
 	if b.Remove {
 		return nil // it was checked then
 	}
 	leaves := func(node int32) bool {
-		other, _ := m.now().Broker(node)
+		other, _ := image.Broker(node)
 		return node == b.Node || other.Remove
 	}
-	s := newSpread(m.now()).only(slices.DeleteFunc(m.now().liveStores(), leaves)).within(in.usage)
-	for _, t := range m.now().sorted {
+	s := newSpread(image).only(slices.DeleteFunc(image.liveStores(), leaves)).within(in.usage)
+	for _, t := range image.sorted {
 		for n := range t.Partitions {
 			if p := &t.Partitions[n]; slices.ContainsFunc(WantedReplicas(p), leaves) {
 				if _, ok := s.replace(t, p, leaves); !ok && s.noRoom != nil {
@@ -251,15 +251,15 @@ func (m *machine) scaleReplicas(q ScaleReplicas, in Input) []Result {
 }
 
 func (m *machine) scale(c ReplicaCount, in Input) (*Topic, error) {
-	t, err := m.topic(c.Name)
+	t, err := topicNamed(m.now(), c.Name)
 	if err != nil {
 		return nil, err
 	}
-	if err := m.now().checkDrains(int(c.Factor), 0); err != nil {
+	if err := checkDrains(m.now(), int(c.Factor), 0); err != nil {
 		return nil, err
 	}
 	live := m.now().liveStores()
-	if err := m.now().checkUncordoned(int(c.Factor), len(live)); err != nil {
+	if err := checkUncordoned(m.now(), int(c.Factor), len(live)); err != nil {
 		return nil, err
 	}
 	if c.Factor < 1 || int(c.Factor) > len(live) {
@@ -361,7 +361,7 @@ func (m *machine) deployment(q DeployTopology, in Input) (*Deployment, error) {
 	case q.IfVersion != 0 && there && is.Version != q.IfVersion:
 		return nil, refuse(kerr.InvalidUpdateVersion, "%s is at version %d", q.Name, is.Version)
 	}
-	if err := m.checkAgents(d); err != nil {
+	if err := checkAgents(m.now(), d); err != nil {
 		return nil, err
 	}
 	if first := m.now().Lineage().Current().FirstVersion; first > m.now().lastVersion(d.Name) {
@@ -400,10 +400,10 @@ func sameAgents(a, b []Agent) bool {
 // instancesMax bounds the instances of an agent and of a sink.
 const instancesMax = 1000
 
-func (m *machine) checkAgents(d Deployment) error {
+func checkAgents(image *Image, d Deployment) error {
 	for _, a := range d.Agents {
 		if a.Node != 0 {
-			if b, ok := m.now().Broker(a.Node); !ok || b.State == Gone {
+			if b, ok := image.Broker(a.Node); !ok || b.State == Gone {
 				return refuse(kerr.InvalidRequest, "agent %s is placed on node %d, which does not exist", a.Name, brokerid.Of(a.Node))
 			} else if b.Remove {
 				return refuse(kerr.InvalidRequest, "agent %s is placed on node %d, which is being removed", a.Name, brokerid.Of(a.Node))
@@ -412,7 +412,7 @@ func (m *machine) checkAgents(d Deployment) error {
 		if a.Instances < 0 || a.Instances > instancesMax {
 			return refuse(kerr.InvalidRequest, "agent %s must have 1 to %d instances, not %d", a.Name, instancesMax, a.Instances)
 		}
-		for _, other := range m.now().Deployments() {
+		for _, other := range image.Deployments() {
 			if other.Name == d.Name {
 				continue
 			}

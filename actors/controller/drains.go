@@ -84,7 +84,7 @@ func anyIn(nodes []int32, set map[int32]bool) bool {
 
 // checkDrains names the drains that leave too few nodes, besides the leaving one, for so many
 // replicas. The operator may have forgotten them, and should not lower a replication factor instead.
-func (i *Image) checkDrains(replicas int, leaving int32) error {
+func checkDrains(i *Image, replicas int, leaving int32) error {
 	var drained []string
 	usable := 0
 	for _, b := range i.Brokers {

@@ -63,7 +63,7 @@ func (m *machine) raiseGrowthFloors(in Input) {
 
 // applyGrowthFloor treats the partitions with which t grows to count as removed at the floor.
 func (m *machine) applyGrowthFloor(t *Topic, count int32) {
-	if floor := m.now().GrowthFloor(t.ID); floor > 0 && !m.now().copiesOffsets(t.ID) {
+	if floor := m.now().GrowthFloor(t.ID); floor > 0 && !copiesOffsets(m.now(), t.ID) {
 		ends := slices.Repeat([]record.Offset{floor}, int(count))
 		clear(ends[:len(t.Partitions)])
 		m.raiseRemovedEnds(t.ID, ends)
@@ -71,7 +71,7 @@ func (m *machine) applyGrowthFloor(t *Topic, count int32) {
 }
 
 // copiesOffsets reports whether a link or a restore fills a topic.
-func (i *Image) copiesOffsets(topic TopicID) bool {
+func copiesOffsets(i *Image, topic TopicID) bool {
 	_, restoring := i.Object(TierRestoringKind, topic.Hex())
 	return restoring || i.isMirror(topic)
 }

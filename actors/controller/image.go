@@ -51,8 +51,8 @@ type Image struct {
 	assigned []Assignment // by topology, agent and instance
 	sinks    map[SinkID]int32
 	acls     *ACLSet
-	users    map[string]map[string]string // by name, then by mechanism: a Credential as JSON
-	objects  map[string][]Object          // by kind, sorted by name
+	users    UserSet
+	objects  map[string][]Object // by kind, sorted by name
 }
 
 // TopicID tells a topic from a later one of the same name.
@@ -228,7 +228,7 @@ func (i *Image) Shared(name string, otherwise int64) int64 {
 }
 
 // dedicatedControllers reports whether the cluster has nodes that are only controllers.
-func (i *Image) dedicatedControllers() bool {
+func dedicatedControllers(i *Image) bool {
 	return slices.ContainsFunc(i.Brokers, func(b Broker) bool { return b.ControllerOnly })
 }
 

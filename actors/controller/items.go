@@ -13,7 +13,7 @@ import (
 func (i *Image) Items() (items []inventory.Item) {
 	for _, c := range i.changes() {
 		if kind, _ := inventory.KindOf(c.kind()); kind.Itemized() || c.Topic != nil {
-			items = append(items, i.itemsOf(c)...)
+			items = append(items, itemsOf(i, c)...)
 		}
 	}
 	slices.SortFunc(items, inventory.Compare)
@@ -56,7 +56,7 @@ func (c change) kind() string {
 }
 
 // itemsOf converts a change of a snapshot of i.
-func (i *Image) itemsOf(c change) (items []inventory.Item) {
+func itemsOf(i *Image, c change) (items []inventory.Item) {
 	add := func(kind, name string, value any) {
 		items = append(items, inventory.Item{Kind: kind, Name: name, Value: mustJSON(value)})
 	}

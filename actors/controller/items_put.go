@@ -107,7 +107,7 @@ func (m *machine) putItem(item inventory.Item, version int64, in Input) (err err
 }
 
 func (m *machine) putScaling(topic string, history []Generation) error {
-	t, err := m.topic(topic)
+	t, err := topicNamed(m.now(), topic)
 	switch {
 	case err != nil && len(history) == 0:
 		return nil
@@ -143,7 +143,7 @@ func (m *machine) putTopology(name string, history []Deployment, in Input) error
 		newest = history[len(history)-1]
 	}
 	newest.Name = name
-	if err := m.checkAgents(newest); err != nil {
+	if err := checkAgents(m.now(), newest); err != nil {
 		return err
 	}
 	for _, d := range history {

@@ -27,12 +27,12 @@ func (i *Image) Lineage() (l lineage.Lineage) {
 }
 
 // Fence returns what keeps the cluster from acting, if anything. It is cheap enough for every request.
-func (i *Image) Fence() lineage.Fence { return i.fenceIn(fenceResource) }
+func (i *Image) Fence() lineage.Fence { return fenceIn(i, fenceResource) }
 
 // NextFence returns the one that waits for Fence to be lifted, if any.
-func (i *Image) NextFence() lineage.Fence { return i.fenceIn(nextFenceResource) }
+func (i *Image) NextFence() lineage.Fence { return fenceIn(i, nextFenceResource) }
 
-func (i *Image) fenceIn(r Resource) lineage.Fence {
+func fenceIn(i *Image, r Resource) lineage.Fence {
 	values := i.configs[r]
 	return lineage.Fence{Kind: lineage.FenceKind(values["kind"]), By: values["by"], Why: values["why"], Successor: values["successor"]}
 }
@@ -117,7 +117,7 @@ func (m *machine) setFence(f lineage.Fence) {
 }
 
 func (m *machine) storeFence(r Resource, f lineage.Fence) {
-	if f == m.now().fenceIn(r) {
+	if f == fenceIn(m.now(), r) {
 		return
 	}
 	set := &configsSet{Resource: r}

@@ -211,7 +211,7 @@ func (m *machine) updateFeatures(q UpdateFeatures) []Result {
 	levels, good := map[string]int16{}, true
 	for n, f := range q.Features {
 		_, twice := levels[f.Name]
-		if err := m.checkFeature(f, twice); err != nil {
+		if err := checkFeature(m.now(), f, twice); err != nil {
 			results[n].Err, good = err, false
 		}
 		levels[f.Name] = f.Level
@@ -222,9 +222,9 @@ func (m *machine) updateFeatures(q UpdateFeatures) []Result {
 	return results
 }
 
-func (m *machine) checkFeature(f FeatureLevel, twice bool) error {
+func checkFeature(image *Image, f FeatureLevel, twice bool) error {
 	highest, known := featureLevels[f.Name]
-	has := m.now().features[f.Name]
+	has := image.features[f.Name]
 	switch {
 	case twice:
 		return refuse(kerr.InvalidRequest, "feature %s is named twice", f.Name)

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/sluicehq/sluice/internal/kafka/brokerid"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -177,4 +178,52 @@ func union(a, b []int32) []int32 {
 		}
 	}
 	return list
+}
+
+// BrokerID is the id that clients and tools see for node. It is the node's number, except for
+// the broker that was configured with id 0; see Broker.Zero.
+func (i *Image) BrokerID(node int32) int32 {
+	if node != brokerid.Zero {
+		return node
+	}
+	if b, registered := i.Broker(node); registered && !b.Zero {
+		return node
+	}
+	return 0
+}
+
+// ResourceOf is the owner of the configs of one node.
+func (i *Image) ResourceOf(node int32) Resource {
+	return Resource{BrokerResource, strconv.Itoa(int(i.BrokerID(node)))}
+}
+
+// NoListeners is the Listeners of a node without a Kafka listener.
+const NoListeners = "none"
+
+// Stores reports whether b may get replicas. Clients could not reach those of a node without a
+// Kafka listener, so it gets some only in a cluster that has no listener at all.
+func (i *Image) Stores(b Broker) bool {
+	return !b.ControllerOnly && (b.Listeners != NoListeners || !slices.ContainsFunc(i.Brokers, func(o Broker) bool {
+		return o.Listeners != NoListeners && !o.ControllerOnly && o.State != Gone
+	}))
+}
+
+// liveStores are the live nodes that may get replicas.
+func (i *Image) liveStores() (nodes []int32) {
+	for _, b := range i.Brokers {
+		if b.Live() && i.Stores(b) && !i.Cordoned(b.Node) {
+			nodes = append(nodes, b.Node)
+		}
+	}
+	return nodes
+}
+
+// lastingStores are the nodes that may get replicas, now or once they are back or undrained.
+func (i *Image) lastingStores() (nodes []int32) {
+	for _, b := range i.Brokers {
+		if b.State != Gone && !b.Remove && i.Stores(b) && !i.Cordoned(b.Node) {
+			nodes = append(nodes, b.Node)
+		}
+	}
+	return nodes
 }

@@ -198,7 +198,7 @@ type AlterACLs struct{ Create, Delete []ACL }
 type AlterUsers struct {
 	Users []UserAlteration
 	// Seed, if set, makes these the cluster's initial users: only the first request with
-	// a Seed has an effect, and it changes no existing user. Image.UserSeed keeps it.
+	// a Seed has an effect, and it changes no existing user. UserSet.Seed keeps it.
 	Seed string
 	// DecoyKey is a random secret. The cluster keeps the first one, from which all nodes
 	// derive the same made-up salt for a user that does not exist.

@@ -39,7 +39,7 @@ func (m *machine) putRemovedEnds(topic string, ends []record.Offset) error {
 	if len(ends) == 0 {
 		return nil
 	}
-	t, err := m.topic(topic)
+	t, err := topicNamed(m.now(), topic)
 	if err == nil {
 		m.raiseRemovedEnds(t.ID, ends)
 	}

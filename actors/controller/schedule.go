@@ -171,7 +171,7 @@ func (s *schedule) internal(m *machine, in Input, now time.Time) {
 // may be stopped from then on.
 func (s *schedule) removals(m *machine, voters []int32) {
 	for _, b := range m.now().Brokers {
-		if !b.Remove || b.State == Gone || m.now().holds(b.Node) || slices.Contains(voters, b.Node) {
+		if !b.Remove || b.State == Gone || holds(m.now(), b.Node) || slices.Contains(voters, b.Node) {
 			continue
 		}
 		b.State, b.Remove, b.Abandon = Gone, false, false
@@ -181,7 +181,7 @@ func (s *schedule) removals(m *machine, voters []int32) {
 
 // holds says whether a partition is on the node, or on its way to it, or an agent
 // may run there.
-func (i *Image) holds(node int32) bool {
+func holds(i *Image, node int32) bool {
 	if slices.ContainsFunc(i.assigned, func(a Assignment) bool { return a.Node == node || a.Waits == node }) {
 		return true
 	}

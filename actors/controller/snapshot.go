@@ -65,7 +65,7 @@ func (i *Image) changes() []change {
 
 // withPredecessors puts each node's previous registration ahead of its current one in changes. A node that
 // reads its own registration only from a snapshot needs it.
-func (i *Image) withPredecessors(changes []change) []change {
+func withPredecessors(i *Image, changes []change) []change {
 	var earlier []change
 	for _, b := range i.Brokers {
 		was, known := i.predecessors[b.Node]
@@ -104,7 +104,7 @@ func (t *Topic) made() *topicMade {
 // snapshot is i in batches.
 func (i *Image) snapshot(now int64) ([][]byte, error) {
 	var batches [][]byte
-	all := i.withPredecessors(i.changes())
+	all := withPredecessors(i, i.changes())
 	of := (len(all) + partChanges - 1) / partChanges
 	for part := range slices.Chunk(all, partChanges) {
 		head := change{Snapshot: &snapshotPart{len(batches), of}}

@@ -3,6 +3,7 @@ package controller
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/supervise"
@@ -143,4 +144,22 @@ func (a *Actor) show() {
 	image := *a.image
 	image.Controller = leader
 	a.shared.publish(&image)
+}
+
+// Replay builds the image of a metadata log from its batches, without a running
+// controller. The image is empty if the log was trimmed and holds no complete snapshot.
+func Replay(batches iter.Seq2[record.Batch, error]) (*Image, error) {
+	r := newReplay()
+	for b, err := range batches {
+		if err == nil {
+			err = r.add(b)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	if r.now.image.ClusterID == "" {
+		return emptyImage(), nil
+	}
+	return r.now.image, nil
 }

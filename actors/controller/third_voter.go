@@ -123,7 +123,7 @@ func (s *spread) withThirdVoter(t *Topic, p *Partition, nodes []int32) layout {
 
 // replicasNeeded is on how many nodes p must stay when leaving is removed. A third voter is no
 // reason to refuse a cluster of two.
-func (i *Image) replicasNeeded(p *Partition, leaving int32) int {
+func replicasNeeded(i *Image, p *Partition, leaving int32) int {
 	others := slices.DeleteFunc(i.lastingStores(), func(node int32) bool { return node == leaving })
 	if len(others) < votersOfThree {
 		return len(p.WantedListed())

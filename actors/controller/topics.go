@@ -2,6 +2,7 @@ package controller
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"maps"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/internal/kafka/brokerid"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
@@ -85,7 +87,7 @@ func (m *machine) createTopic(t NewTopic, again bool, room *int, in Input) (*Top
 	if is, there := m.now().topics[t.Name]; there && again && is.ID == t.ID {
 		return is, nil
 	}
-	if err := m.checkNew(t.Name); err != nil {
+	if err := checkNew(m.now(), t.Name); err != nil {
 		return nil, err
 	}
 	values := map[string]string{}
@@ -129,17 +131,17 @@ func (m *machine) createTopic(t NewTopic, again bool, room *int, in Input) (*Top
 }
 
 // checkNew says why no topic can be made with this name.
-func (m *machine) checkNew(name string) error {
+func checkNew(image *Image, name string) error {
 	if err := CheckName(name); err != nil {
 		return err
 	}
-	if _, exists := m.now().topics[name]; exists {
+	if _, exists := image.topics[name]; exists {
 		return refuse(kerr.TopicAlreadyExists, "topic '%s' already exists", name)
 	}
 	if name == "__cluster_metadata" {
 		return refuse(kerr.InvalidRequest, "%s is reserved for the metadata log; choose another name", name)
 	}
-	if other, ok := m.now().alike[likeness(name)]; ok {
+	if other, ok := image.alike[likeness(name)]; ok {
 		return refuse(kerr.InvalidTopicException, "%s collides with topic %s in metric names: they differ in '.' and '_' only", name, other)
 	}
 	return nil
@@ -154,7 +156,7 @@ func (m *machine) replicasOf(t NewTopic, id TopicID, in Input) ([][]int32, error
 		case t.Partitions != -1:
 			return nil, refuse(kerr.InvalidRequest, "with a replica assignment, the partition count must be -1")
 		}
-		return m.replicasGiven(t.Replicas)
+		return replicasGiven(m.now(), t.Replicas)
 	}
 	count, factor := int64(t.Partitions), int64(t.Factor)
 	switch {
@@ -179,14 +181,14 @@ func (m *machine) replicasOf(t NewTopic, id TopicID, in Input) ([][]int32, error
 	if m.settings.Clamp {
 		factor = int64(nodes.clamp(int(factor)))
 	}
-	if err := cmp.Or(m.now().checkUncordoned(int(factor), nodes.all()), nodes.check(int(factor))); err != nil {
+	if err := cmp.Or(checkUncordoned(m.now(), int(factor), nodes.all()), nodes.check(int(factor))); err != nil {
 		return nil, err
 	}
 	return nodes.place(m.now(), id, 0, int(count), int(factor)), nil
 }
 
 // replicasGiven checks the replicas that a request names.
-func (m *machine) replicasGiven(given map[int32][]int32) ([][]int32, error) {
+func replicasGiven(image *Image, given map[int32][]int32) ([][]int32, error) {
 	list := make([][]int32, len(given))
 	for _, index := range slices.Sorted(maps.Keys(given)) {
 		if index < 0 || int(index) >= len(given) {
@@ -194,7 +196,7 @@ func (m *machine) replicasGiven(given map[int32][]int32) ([][]int32, error) {
 		}
 	}
 	for index := range int32(len(given)) {
-		if err := m.checkReplicas(given[index], nil, len(given[0])); err != nil {
+		if err := checkReplicas(image, given[index], nil, len(given[0])); err != nil {
 			return nil, err
 		}
 		list[index] = given[index]
@@ -206,7 +208,7 @@ func (m *machine) replicasGiven(given map[int32][]int32) ([][]int32, error) {
 }
 
 // checkReplicas says why a partition cannot have these replicas in place of its current ones.
-func (m *machine) checkReplicas(replicas, current []int32, factor int) error {
+func checkReplicas(image *Image, replicas, current []int32, factor int) error {
 	if len(replicas) == 0 {
 		return refuse(kerr.InvalidReplicaAssignment, "a partition has no replicas")
 	}
@@ -214,18 +216,18 @@ func (m *machine) checkReplicas(replicas, current []int32, factor int) error {
 		if slices.Contains(replicas[:n], node) {
 			return refuse(kerr.InvalidReplicaAssignment, "broker %d is named twice for one partition", brokerid.Of(node))
 		}
-		if b, ok := m.now().Broker(node); !ok || b.State == Gone {
+		if b, ok := image.Broker(node); !ok || b.State == Gone {
 			return refuse(kerr.InvalidReplicaAssignment, "there is no broker %d", brokerid.Of(node))
 		} else if b.ControllerOnly {
 			return refuse(kerr.InvalidReplicaAssignment, "node %d is only a controller, and holds no replicas", brokerid.Of(node))
-		} else if !m.now().Stores(b) {
+		} else if !image.Stores(b) {
 			return refuse(kerr.InvalidReplicaAssignment, "node %d has no Kafka listener, and gets no replicas", brokerid.Of(node))
 		}
 	}
 	if len(replicas) != factor {
 		return refuse(kerr.InvalidReplicaAssignment, "a partition has %d replicas, but the others have %d", len(replicas), factor)
 	}
-	return m.now().checkCordons(replicas, current)
+	return checkCordons(image, replicas, current)
 }
 
 func (m *machine) deleteTopics(q DeleteTopics, in Input) []Result {
@@ -240,7 +242,7 @@ func (m *machine) deleteTopics(q DeleteTopics, in Input) []Result {
 		return "/" + t.ID.String() // no name of a topic
 	})
 	for n, ref := range q.Topics {
-		t, err := m.find(ref)
+		t, err := findTopic(m.now(), ref)
 		later := err == nil && !ref.Was.IsZero() && ref.Was != t.ID
 		if q.Again.Again && (later || errors.Is(err, kerr.UnknownTopicID) || errors.Is(err, kerr.UnknownTopicOrPartition)) {
 			continue // it was deleted the first time
@@ -250,7 +252,7 @@ func (m *machine) deleteTopics(q DeleteTopics, in Input) []Result {
 			err = refuse(kerr.InvalidRequest, "topic %s appears twice in the request", t.Name)
 		case err == nil && guarded(t.Configs):
 			err = errGuarded(t.Name)
-		case err == nil && m.rehearsed(t):
+		case err == nil && isRehearsed(m.now(), t):
 			err = errRehearsed(t.Name)
 		case err == nil && t.Internal:
 			err = refuse(kerr.InvalidRequest, "topic %s is internal: it holds group offsets or transaction state", t.Name)
@@ -268,24 +270,24 @@ func (m *machine) deleteTopics(q DeleteTopics, in Input) []Result {
 	return results
 }
 
-// find is the topic that ref means.
-func (m *machine) find(ref TopicRef) (*Topic, error) {
+// findTopic is the topic that ref means.
+func findTopic(image *Image, ref TopicRef) (*Topic, error) {
 	switch {
 	case ref.Name != "" && !ref.ID.IsZero():
 		return nil, refuse(kerr.InvalidRequest, "give a topic's name or its id, not both")
 	case ref.Name == "" && ref.ID.IsZero():
 		return nil, refuse(kerr.InvalidRequest, "give a topic's name or its id")
 	case ref.Name == "":
-		if t, ok := m.now().byID[ref.ID]; ok {
+		if t, ok := image.byID[ref.ID]; ok {
 			return t, nil
 		}
 		return nil, refuse(kerr.UnknownTopicID, "there is no topic with id %s", ref.ID)
 	}
-	return m.topic(ref.Name)
+	return topicNamed(image, ref.Name)
 }
 
-func (m *machine) topic(name string) (*Topic, error) {
-	if t, ok := m.now().topics[name]; ok {
+func topicNamed(image *Image, name string) (*Topic, error) {
+	if t, ok := image.topics[name]; ok {
 		return t, nil
 	}
 	return nil, refuse(kerr.UnknownTopicOrPartition, "there is no topic %s", name)
@@ -298,7 +300,7 @@ func (m *machine) createPartitions(q CreatePartitions, in Input) []Result {
 }
 
 func (m *machine) grow(q MorePartitions, again bool, room *int, in Input) (*Topic, error) {
-	t, err := m.topic(q.Name)
+	t, err := topicNamed(m.now(), q.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -307,7 +309,7 @@ func (m *machine) grow(q MorePartitions, again bool, room *int, in Input) (*Topi
 	switch {
 	case guarded(t.Configs):
 		return nil, errGuarded(t.Name)
-	case m.rehearsed(t):
+	case isRehearsed(m.now(), t):
 		return nil, errRehearsed(t.Name)
 	case t.Internal:
 		return nil, refuse(kerr.InvalidPartitions, "internal topic %s cannot grow: groups and transactions are hashed to its %d partitions", t.Name, has)
@@ -330,7 +332,7 @@ func (m *machine) grow(q MorePartitions, again bool, room *int, in Input) (*Topi
 	factor := int(t.ReplicationFactor())
 	replicas, nodes := q.Replicas, newCandidates(m.now(), in)
 	if len(replicas) == 0 {
-		if err := cmp.Or(m.now().checkUncordoned(factor, nodes.all()), nodes.check(factor)); err != nil {
+		if err := cmp.Or(checkUncordoned(m.now(), factor, nodes.all()), nodes.check(factor)); err != nil {
 			return nil, err
 		}
 		replicas = nodes.place(m.now(), t.ID, has, more, factor)
@@ -339,7 +341,7 @@ func (m *machine) grow(q MorePartitions, again bool, room *int, in Input) (*Topi
 		return nil, refuse(kerr.InvalidReplicaAssignment, "%d partitions are added, and replicas are given for %d", more, len(replicas))
 	}
 	for _, r := range q.Replicas {
-		if err := m.checkReplicas(r, nil, factor); err != nil {
+		if err := checkReplicas(m.now(), r, nil, factor); err != nil {
 			return nil, err
 		}
 	}
@@ -371,7 +373,7 @@ func (m *machine) moveReplicas(q MoveReplicas, in Input) []Result {
 }
 
 func (m *machine) move(p Placement, s *spread) (*Topic, error) {
-	t, err := m.topic(p.Topic)
+	t, err := topicNamed(m.now(), p.Topic)
 	if err != nil {
 		return nil, err
 	}
@@ -382,7 +384,7 @@ func (m *machine) move(p Placement, s *spread) (*Topic, error) {
 		return m.cancel(t, p.Index)
 	}
 	part := &t.Partitions[p.Index]
-	if err := m.checkReplicas(p.Replicas, part.Nodes(), len(p.Replicas)); err != nil {
+	if err := checkReplicas(m.now(), p.Replicas, part.Nodes(), len(p.Replicas)); err != nil {
 		return nil, err
 	}
 	if err := s.room.check(t, part, p.Replicas); err != nil {
@@ -408,3 +410,14 @@ func (m *machine) cancel(t *Topic, index int32) (*Topic, error) {
 }
 
 func listed(names []string) string { return strings.Join(names, ", ") }
+
+// isRehearsed reports whether a topic is a standby's mirror that is open to test clients.
+func isRehearsed(image *Image, t *Topic) bool {
+	var mirror linkapi.MirrorPolicy
+	o, _ := image.Object(linkapi.MirrorKind, t.ID.String())
+	return json.Unmarshal(o.Value, &mirror) == nil && mirror.Rehearsal && mirror.State == linkapi.Promoted
+}
+
+func errRehearsed(topic string) error {
+	return refuse(kerr.PolicyViolation, "topic %s keeps its partitions during a rehearsal, since a real failover may need them; end the rehearsal with sluice link resume", topic)
+}

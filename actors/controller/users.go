@@ -37,14 +37,20 @@ type UserAlteration struct {
 	Delete []string              // mechanisms; each must exist
 }
 
-// Users returns the names of the users that have a credential, sorted.
-func (i *Image) Users() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(i.users)), func(name string) bool { return name == "" })
+// UserSet has the users' credentials by name, then by mechanism, each as JSON. Images share it until a user changes.
+type UserSet map[string]map[string]string
+
+// Users returns the image's own set.
+func (i *Image) Users() UserSet { return i.users }
+
+// Names returns the names of the users that have a credential, sorted.
+func (u UserSet) Names() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(u)), func(name string) bool { return name == "" })
 }
 
-// HasUsers reports whether any user has a credential.
-func (i *Image) HasUsers() bool {
-	for name := range i.users {
+// Any reports whether any user has a credential.
+func (u UserSet) Any() bool {
+	for name := range u {
 		if name != "" {
 			return true
 		}
@@ -53,24 +59,24 @@ func (i *Image) HasUsers() bool {
 }
 
 // Credential returns a user's verifier for a mechanism.
-func (i *Image) Credential(user, mechanism string) (Credential, bool) {
+func (u UserSet) Credential(user, mechanism string) (Credential, bool) {
 	var c Credential
-	text, ok := i.users[user][mechanism]
+	text, ok := u[user][mechanism]
 	return c, ok && user != "" && json.Unmarshal([]byte(text), &c) == nil
 }
 
 // StoredCredential returns a user's verifier as it is stored, or "". It does not allocate.
-func (i *Image) StoredCredential(user, mechanism string) string { return i.users[user][mechanism] }
+func (u UserSet) StoredCredential(user, mechanism string) string { return u[user][mechanism] }
 
-// UserSeed returns the Seed of the AlterUsers that seeded the cluster, or "".
-func (i *Image) UserSeed() string { return i.users[""][seedEntry] }
+// Seed returns the Seed of the AlterUsers that seeded the cluster, or "".
+func (u UserSet) Seed() string { return u[""][seedEntry] }
 
 // DecoyKey returns the first DecoyKey of an AlterUsers, or "".
-func (i *Image) DecoyKey() string { return i.users[""][decoyEntry] }
+func (u UserSet) DecoyKey() string { return u[""][decoyEntry] }
 
-// SameUsers reports whether two images share their users, so that none has changed.
-func (i *Image) SameUsers(other *Image) bool {
-	return reflect.ValueOf(i.users).UnsafePointer() == reflect.ValueOf(other.users).UnsafePointer()
+// Same reports whether two sets are the same map, so that none has changed.
+func (u UserSet) Same(other UserSet) bool {
+	return reflect.ValueOf(u).UnsafePointer() == reflect.ValueOf(other).UnsafePointer()
 }
 
 func userChange(name string, values map[string]string) change {

@@ -29,7 +29,7 @@ func (h *securityHandler) describeSCRAMCredentials(r *request) {
 		}
 	}
 	if len(names) == 0 {
-		names = image.Users()
+		names = image.Users().Names()
 	}
 	for _, name := range names {
 		resp.Results = append(resp.Results, describedUser(image, name, times[name] > 1))
@@ -45,7 +45,7 @@ func describedUser(image *controller.Image, name string, repeated bool) kmsg.Des
 		return to
 	}
 	for _, kind := range sasl.SCRAMs {
-		if c, ok := image.Credential(name, kind.Name); ok {
+		if c, ok := image.Users().Credential(name, kind.Name); ok {
 			to.CredentialInfos = append(to.CredentialInfos, kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo{Mechanism: kind.Code, Iterations: c.Iterations})
 		}
 	}
@@ -119,7 +119,7 @@ func alterUsers(ctx context.Context, metadata controller.Ref, q controller.Alter
 // storedMechanisms returns those for which the user has a credential.
 func storedMechanisms(image *controller.Image, user string) (names []string) {
 	for _, kind := range sasl.SCRAMs {
-		if _, ok := image.Credential(user, kind.Name); ok {
+		if _, ok := image.Users().Credential(user, kind.Name); ok {
 			names = append(names, kind.Name)
 		}
 	}

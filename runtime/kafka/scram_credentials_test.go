@@ -60,7 +60,7 @@ func TestCredentialsAreAlteredAndDescribedAsByKafka(t *testing.T) {
 		"": kerr.UnacceptableCredential, "\xff": kerr.UnacceptableCredential, long: kerr.UnacceptableCredential,
 		"few": kerr.UnacceptableCredential, "many": kerr.UnacceptableCredential, "bland": kerr.UnacceptableCredential,
 	})
-	key := w.cluster.image().DecoyKey()
+	key := w.cluster.image().Users().DecoyKey()
 	if got := fmt.Sprint(described()); got != "[alice 0 1:4096 bob 0 2:16384]" {
 		t.Errorf("all users: %s", got)
 	}
@@ -71,7 +71,7 @@ func TestCredentialsAreAlteredAndDescribedAsByKafka(t *testing.T) {
 	if got := fmt.Sprint(described("alice", "bob", "x", "x", "")); got != "[alice 0 1:4096 2:8192 bob 91 x 92  91]" {
 		t.Errorf("named users: %s", got)
 	}
-	if key == "" || w.cluster.image().DecoyKey() != key {
+	if key == "" || w.cluster.image().Users().DecoyKey() != key {
 		t.Error("the key of the decoys is not that of the first change")
 	}
 }

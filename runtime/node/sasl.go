@@ -58,7 +58,7 @@ func (sec *nodeSecurity) storeInitialUsers(ctx context.Context, ref controller.R
 	if len(users) == 0 {
 		return err
 	}
-	if image.UserSeed() != "" {
+	if image.Users().Seed() != "" {
 		logIgnoredUsers(log, image, users)
 		return nil
 	}
@@ -91,7 +91,7 @@ func logIgnoredUsers(log *slog.Logger, image *controller.Image, users []controll
 	var ignored []string
 	for _, u := range users {
 		for mechanism, want := range u.Set {
-			if got, ok := image.Credential(u.Name, mechanism); !ok || subtle.ConstantTimeCompare(got.StoredKey, want.StoredKey) != 1 {
+			if got, ok := image.Users().Credential(u.Name, mechanism); !ok || subtle.ConstantTimeCompare(got.StoredKey, want.StoredKey) != 1 {
 				ignored = append(ignored, u.Name)
 				break
 			}

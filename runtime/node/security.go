@@ -38,7 +38,7 @@ func newSecurity(c config.Node, log *slog.Logger, acls acl.Config, cluster *memb
 
 func (sec *nodeSecurity) storesUsers() bool {
 	image := sec.metadata()
-	return image != nil && image.HasUsers()
+	return image != nil && image.Users().Any()
 }
 
 // listenerTLS loads the certificates of l, and has them watched.

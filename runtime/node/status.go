@@ -130,7 +130,7 @@ func (ks *kafkaService) accessWarnings() (warnings []admin.Reason) {
 			warn("%s", warning)
 		}
 	}
-	if image.HasUsers() {
+	if image.Users().Any() {
 		if !hasUsers(ks.env.Config) {
 			warn("users are stored, but this node asks nobody to log in; restart it with its security settings or a SASL listener, or remove the users with sluice user delete")
 		}
@@ -140,7 +140,7 @@ func (ks *kafkaService) accessWarnings() (warnings []admin.Reason) {
 		return warnings
 	}
 	next := "run sluice user create NAME --initial-users FILE, and restart with --initial-users FILE"
-	if image.UserSeed() != "" {
+	if image.Users().Seed() != "" {
 		next = `--initial-users works only once, so see "A lost password" in docs/secure/authentication.md`
 	}
 	for _, listener := range s.needUsers {

@@ -120,10 +120,10 @@ func AccessItems(acls []controller.ACL, quotas []controller.Quota) Items {
 // SecretItems returns a cluster's users, topologies and allowed standbys.
 func SecretItems(image *controller.Image) Items {
 	items := Items{}
-	for _, user := range image.Users() {
+	for _, user := range image.Users().Names() {
 		credentials := map[string]controller.Credential{}
 		for _, mechanism := range Mechanisms {
-			if c, ok := image.Credential(user, mechanism); ok {
+			if c, ok := image.Users().Credential(user, mechanism); ok {
 				credentials[mechanism] = c
 			}
 		}
@@ -183,7 +183,7 @@ func (q ExportRequest) Answer(image *controller.Image, c Caller) Export {
 	case allowed:
 		maps.Copy(secrets.Items, SecretItems(image))
 		secrets.Copied = copiedSums(image)
-	case image.HasUsers() || len(image.Deployments()) > 0:
+	case image.Users().Any() || len(image.Deployments()) > 0:
 		e.Denied = c.Principal
 		return e
 	default:

@@ -72,7 +72,7 @@ func MayFence(image *controller.Image, principal string, administrator bool) boo
 	if _, allowed := image.Object(StandbyKind, principal); allowed {
 		return true
 	}
-	return administrator && !image.HasUsers() && len(image.Deployments()) == 0 && len(image.Objects(StandbyKind)) == 0
+	return administrator && !image.Users().Any() && len(image.Deployments()) == 0 && len(image.Objects(StandbyKind)) == 0
 }
 
 // IsStandby reports whether the cluster follows a primary.

@@ -105,14 +105,14 @@ func noteUsers(ctx context.Context, s *session.Session) {
 	if err != nil {
 		s.Note("the source does not list its SCRAM users; none is copied")
 	}
-	have := s.View().Users()
+	have := s.View().Users().Names()
 	for name, user := range users {
 		if _, found := slices.BinarySearch(have, name); !found {
 			s.Note("user %s is not copied; sluice import kafka-users reads the passwords from Kafka's metadata log", name)
 			continue
 		}
 		for _, credential := range user.CredInfos {
-			if _, found := s.View().Credential(name, credential.Mechanism.String()); !found {
+			if _, found := s.View().Users().Credential(name, credential.Mechanism.String()); !found {
 				s.Note("user %s can log in with %s only at the source; set that password here with sluice kafka-configs --alter --user", name, credential.Mechanism)
 			}
 		}

@@ -69,13 +69,13 @@ func pick(shapes map[shape]int, seed []byte) shape {
 func (d *decoys) census(image *controller.Image) map[string]map[shape]int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.of == nil || !d.of.SameUsers(image) {
+	if d.of == nil || !d.of.Users().Same(image.Users()) {
 		d.shapes = map[string]map[shape]int{}
-		names := image.Users()
+		names := image.Users().Names()
 		for _, kind := range SCRAMs {
 			d.shapes[kind.Name] = map[shape]int{}
 			for _, name := range names {
-				if c, ok := image.Credential(name, kind.Name); ok {
+				if c, ok := image.Users().Credential(name, kind.Name); ok {
 					d.shapes[kind.Name][shapeOf(c)]++
 				}
 			}

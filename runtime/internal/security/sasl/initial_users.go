@@ -117,7 +117,7 @@ func WithPasswords(users []controller.UserAlteration, passwords map[string]strin
 		}
 		user := controller.UserAlteration{Name: name, Set: map[string]controller.Credential{}}
 		for _, kind := range SCRAMs {
-			like, ok := stored.Credential(name, kind.Name)
+			like, ok := stored.Users().Credential(name, kind.Name)
 			if !ok {
 				like.Salt, like.Iterations = []byte(rand.Text()), MinIterations
 			}

@@ -19,7 +19,7 @@ type storedVerifier struct{ mechanism, text string }
 // against: a later one may have a password that the client does not know.
 func (u *Users) passwordIn(image *controller.Image, kind SCRAM, user string) *Password {
 	p := &Password{image: u.image, user: user}
-	p.proven.Store(&storedVerifier{kind.Name, image.StoredCredential(user, kind.Name)})
+	p.proven.Store(&storedVerifier{kind.Name, image.Users().StoredCredential(user, kind.Name)})
 	return p
 }
 
@@ -29,7 +29,7 @@ func (p *Password) Withdrawn() bool {
 		return false
 	}
 	image, proven := p.image(), p.proven.Load()
-	return image != nil && image.StoredCredential(p.user, proven.mechanism) != proven.text // without metadata nothing is served
+	return image != nil && image.Users().StoredCredential(p.user, proven.mechanism) != proven.text // without metadata nothing is served
 }
 
 // Adopt moves p to a credential that its user has now. It is for the connection that has changed
@@ -44,10 +44,10 @@ func (p *Password) Adopt() {
 		return
 	}
 	next := storedVerifier{mechanism: p.proven.Load().mechanism}
-	next.text = image.StoredCredential(p.user, next.mechanism)
+	next.text = image.Users().StoredCredential(p.user, next.mechanism)
 	for _, kind := range SCRAMs {
 		if next.text == "" {
-			next = storedVerifier{kind.Name, image.StoredCredential(p.user, kind.Name)}
+			next = storedVerifier{kind.Name, image.Users().StoredCredential(p.user, kind.Name)}
 		}
 	}
 	if next.text != "" {

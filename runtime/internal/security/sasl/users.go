@@ -147,12 +147,12 @@ func (u *Users) verifierIn(image *controller.Image, kind SCRAM, name string) (ve
 	if image == nil {
 		return verifier, false, ErrNoMetadata
 	}
-	key := []byte(image.DecoyKey())
+	key := []byte(image.Users().DecoyKey())
 	if len(key) == 0 { // there has never been a user
 		key = u.key
 	}
 	decoy := u.decoys.make(image, key, kind, name)
-	if verifier, known = image.Credential(name, kind.Name); !known {
+	if verifier, known = image.Users().Credential(name, kind.Name); !known {
 		verifier = decoy
 	}
 	return verifier, known, nil
