@@ -17,7 +17,7 @@ import (
 // exists. No kind panics by itself, so the binary is built with them.
 var bombs = []struct{ name, path, file, behind string }{
 	{"interceptor", "agent/a1/source/r1", "actors/source/interceptor/static.go", "func (c *static) Intercept(batch *record.Slab) error {\n"},
-	{"reader", "agent/a1/source/r1", "actors/source/internal/taildir/taildir.go", "	for e := range t.emits {\n"},
+	{"reader", "agent/a1/source/r1", "actors/source/internal/taildir/emitter.go", "	for e := range em.queue {\n"},
 	{"sink", "agent/a1/sink/k1", "actors/sink/internal/file/file_roll.go", "func (f *fileRoll) Deliver(ctx context.Context, batch *api.Batch) error {\n"},
 }
 

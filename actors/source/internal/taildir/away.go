@@ -10,33 +10,29 @@ import (
 // leave stops following a file that does not match any more. Its position is kept
 // for the case that it comes back, if its birth will tell it from the next one with
 // its inode.
-func (t *taildir) leave(ctx context.Context, f *tailFile) error {
-	delete(t.files, f.id)
-	f.dirty = false
-	t.recovered(f)
-	if t.byPath[f.path] == f {
-		delete(t.byPath, f.path)
-	}
+func (rc *recovery) leave(ctx context.Context, f *tailFile) error {
+	rc.files.remove(f)
 	if f.stream == "" {
-		t.book.forget(f.emptyName())
-		return t.recoverReserved(ctx, f)
+		rc.positions.writer.forget(f.emptyName())
+		return rc.recoverReserved(ctx, f)
 	}
-	t.book.forget(f.stream)
-	if f.born == 0 || f.deleted(t.inodes) || f.f == nil && f.dirDeleted(t.inodes) && f.pos < t.backlog.get(f.stream).Size {
-		f.drained = f.f != nil
+	rc.positions.writer.forget(f.stream)
+	// Without a birth the position could be lent to the inode's next file. A deleted file cannot come back.
+	if f.born == 0 || f.deleted(rc.files.inodes) || f.f == nil && f.dirDeleted(rc.files.inodes) && f.pos < rc.backlog.get(f.stream).Size {
+		f.openToEnd = f.f != nil
 		f.close() // a deleted file takes up the disk while it is open, and the channel may be full
-		if err := t.endStream(ctx, f, t.flushWaiting); err != nil || t.copies != nil {
+		if err := rc.endStream(ctx, f, rc.emitter.flushWaiting); err != nil || rc.copies.recognized {
 			return err
 		}
-		t.ended = append(t.ended, endedStream{name: f.stream})
+		rc.positions.end(f.stream)
 		return nil
 	}
 	if f.pos < f.size {
-		t.log.Warn("file became unreadable before it was read to its end; keeping its position", "file", f.path, "read", f.pos, "size", f.size)
+		rc.log.Warn("file became unreadable before it was read to its end; keeping its position", "file", f.path, "read", f.pos, "size", f.size)
 	}
-	delete(t.text.waiting.events, f)
+	delete(rc.text.waiting.events, f)
 	f.markSent()
-	t.stored.add(f.asStored())
+	rc.positions.stored.add(f.asStored())
 	return nil
 }
 
@@ -44,98 +40,75 @@ func (t *taildir) leave(ctx context.Context, f *tailFile) error {
 // that was renamed away while nobody looked is read to its end. After the idle
 // time those of deleted files, and where the birth is not known, are forgotten, and of
 // the others all but awayMax.
-func (t *taildir) dropOrphans(ctx context.Context) error {
-	late := time.Since(t.started) >= t.idle
+func (rc *recovery) dropOrphans(ctx context.Context) error {
+	late := time.Since(rc.files.started) >= rc.idle.timeout
 	var gone, away []*storedStream
-	for _, s := range t.stored.byName {
-		f := t.files[s.id]
+	for _, s := range rc.positions.stored.byName {
+		f := rc.files.byID[s.id]
 		if f == nil && s.left.IsZero() {
-			f = t.adopt(s)
+			f = rc.files.adopt(s)
 		}
-		there := t.byPath[s.path]
+		there := rc.files.byPath[s.path]
 		switch {
-		case !late, f != nil && f.stream == "" && s.couldBeOf(f): // it is settled when the file is identified
+		case !late, f != nil && f.stream == "" && s.couldBeOf(f): // that is decided when the file is identified
 		case there != nil && there.stream == "" && there.dirty: // likewise; see renumbered
-		case t.copies != nil: // a copy may come at any time
+		case rc.copies.recognized: // a copy may come at any time
 			if s.left.IsZero() {
-				s.left = time.Unix(0, min(s.mtime, t.started.UnixNano()))
+				s.left = time.Unix(0, min(s.mtime, rc.files.started.UnixNano()))
 			}
 			away = append(away, s)
-		case f != nil, s.born == 0, s.left.IsZero() && t.inodes.deleted(filepath.Dir(s.path), s.id):
+		case f != nil, s.born == 0, s.left.IsZero() && rc.files.inodes.deleted(filepath.Dir(s.path), s.id):
 			gone = append(gone, s)
 		default:
 			if s.left.IsZero() {
-				s.left = t.started
+				s.left = rc.files.started
 			}
 			away = append(away, s)
 		}
 	}
-	if n := len(away) - t.awayLimit(); n > 0 {
+	if n := len(away) - rc.awayLimit(); n > 0 {
 		slices.SortFunc(away, func(x, y *storedStream) int { return x.left.Compare(y.left) })
 		gone = append(gone, away[:n]...)
 	}
 	for _, s := range gone {
-		if err := t.recoverStored(ctx, s); err != nil {
+		if err := rc.recoverStored(ctx, s); err != nil {
 			return err
 		}
-		t.log.Info("file no longer exists; dropping its checkpoint", "file", s.path)
-		t.stored.remove(s)
-		ended := endedStream{name: s.name}
-		if t.files[s.id] != nil { // the position file may have lent the position to this successor
-			ended.version = t.book.forget(s.name)
-		}
-		t.ended = append(t.ended, ended)
+		rc.log.Info("file no longer exists; dropping its checkpoint", "file", s.path)
+		rc.positions.drop(s, rc.files.byID[s.id] != nil)
 	}
 	return nil
 }
 
-// adopt looks for the file of a stream in its directory and returns it, or nil. One
-// that was renamed away from the pattern is followed to its end.
-func (t *taildir) adopt(s *storedStream) *tailFile {
-	dir := filepath.Dir(s.path)
-	if f := t.byPath[s.path]; f != nil && f.id.Inode == s.id.Inode {
-		return f
+// awayMax is how many files that do not match any more, and are not deleted, keep
+// their position. The last to leave are kept.
+const awayMax = 1000
+
+// awayLimit is how many positions of files that are not followed are kept. Where copies are recognized, each
+// rotation of each file leaves some.
+func (rc *recovery) awayLimit() int {
+	if !rc.copies.recognized {
+		return awayMax
 	}
-	g := t.groupOfStream(s)
-	if g == nil {
-		return nil
-	}
-	m, ok := t.inodes.find(dir, s.id.Inode) // after an error the next look tries again
-	if !ok {
-		return nil
-	}
-	if f := t.files[m.id]; f != nil {
-		return f
-	}
-	if !s.isAt(m) {
-		return nil // the inode is another file's, such as the compressed log
-	}
-	t.log.Info("file was renamed and no longer matches the pattern; reading it to its end", "from", s.path, "to", m.path)
-	m.group = g
-	return t.followUnlisted(m)
+	return awayMax + 4*len(rc.files.byID)
 }
 
-// followUnlisted reads a file that does not match to its end.
-func (t *taildir) followUnlisted(m found) *tailFile {
-	f := t.discover(m, false)
-	f.listed, f.unlisted, f.rank = false, time.Now(), -1
-	t.book.forget(f.emptyName())
-	t.order = append(t.order, f)
-	t.schedule.draining = true
-	return f
-}
-
-// isAt tells by birth, or else by content, whether m is the file of the stream. One
-// that is there and cannot be opened may be.
-func (s *storedStream) isAt(m found) bool {
-	f := &tailFile{id: m.id, path: m.path, size: m.size, opened: new(int)}
-	if err := f.open(); err != nil {
-		return m.id == s.id && !vanishedBy(err)
+// warnOfVanished names the logs that the last run was following and had read to their end, and that
+// no file continues. Nothing tells whether they got more lines, so none count as lost.
+func (rc *recovery) warnOfVanished() {
+	for _, s := range rc.positions.stored.byName {
+		e := rc.backlog.get(s.name)
+		if !rc.positions.wasFollowed(s) || e.Size > e.Acked || e.identity.Rotated || rc.groups.ofStream(s) == nil || rc.files.awaitsTurn(s) {
+			continue
+		}
+		resumes := false
+		f := rc.files.byPath[s.path]
+		if f != nil {
+			f.peek(func() { resumes = s.isIn(f) })
+		}
+		if !resumes {
+			rc.log.Warn("log was deleted, truncated or moved while the source was down, and no readable copy was found; any lines that it got meanwhile are not delivered",
+				"file", s.path, "read", e.Acked)
+		}
 	}
-	defer f.close()
-	if s.born != 0 {
-		return s.born == f.born
-	}
-	held, _ := s.heldBy(f)
-	return held
 }

@@ -15,20 +15,20 @@ import (
 // extent is how long a stream is known to be, and how much of it is safe.
 type extent struct {
 	Stream    string          `json:"stream"`
-	Settled   int64           `json:"settled"`
-	Data      json.RawMessage `json:"data"` // of the checkpoint at Settled
-	Size      int64           `json:"size"`
+	Acked     int64           `json:"settled"`             // the end of what every required channel has durably
+	Data      json.RawMessage `json:"data"`                // of the checkpoint at Acked
+	Size      int64           `json:"size"`                // the most that its file was seen to have
 	LineBytes int64           `json:"lineBytes,omitempty"` // the average of a sample
 
-	sent     int64 // on its way to Emit
-	taken    int64 // by Emit, in this run
+	sent     int64 // the end of the last batch that was queued for Emit
+	taken    int64 // the end of the last batch that Emit took in this run
 	print    fingerprint
 	identity identity
 	began    time.Time // zero if it has a checkpoint of an earlier run
 }
 
 func (e extent) asStored() *storedStream {
-	s := newStoredStream(e.Stream, []api.Checkpoint{{Stream: e.Stream, Pos: uint64(e.Settled), Data: e.Data}})
+	s := newStoredStream(e.Stream, []api.Checkpoint{{Stream: e.Stream, Pos: uint64(e.Acked), Data: e.Data}})
 	s.prefix = e.identity.Prefix
 	return s
 }
@@ -36,7 +36,7 @@ func (e extent) asStored() *storedStream {
 // backlog has the extent of each stream until its checkpoint is dropped. Checkpoints cannot
 // hold that: none is stored while the channel is full. It is safe for concurrent use.
 //
-// Invariant: Settled <= sent <= Size.
+// Invariant: Acked <= sent <= Size.
 type backlog struct {
 	mu      sync.Mutex
 	streams map[string]*extent
@@ -47,7 +47,7 @@ func (b *backlog) add(at api.Checkpoint, print fingerprint, began time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if pos := int64(at.Pos); b.streams[at.Stream] == nil && json.Valid(at.Data) {
-		b.streams[at.Stream] = &extent{Stream: at.Stream, Settled: pos, Data: at.Data, Size: pos, sent: pos, print: print, began: began}
+		b.streams[at.Stream] = &extent{Stream: at.Stream, Acked: pos, Data: at.Data, Size: pos, sent: pos, print: print, began: began}
 	}
 }
 
@@ -91,10 +91,10 @@ func (b *backlog) sending(at api.Checkpoint, events int) {
 	})
 }
 
-func (b *backlog) settle(at api.Checkpoint) {
+func (b *backlog) ack(at api.Checkpoint) {
 	b.update(at.Stream, func(e *extent) {
-		if int64(at.Pos) > e.Settled {
-			e.Settled = int64(at.Pos)
+		if int64(at.Pos) > e.Acked {
+			e.Acked = int64(at.Pos)
 			e.Data = at.Data
 		}
 	})
@@ -105,12 +105,12 @@ func (b *backlog) end(stream string) {
 	b.update(stream, func(e *extent) { e.Size = e.sent })
 }
 
-// unsettled lists the streams with bytes that are not safe yet, by name.
-func (b *backlog) unsettled() (list []extent) {
+// unacked lists the streams with bytes that are not safe yet, by name.
+func (b *backlog) unacked() (list []extent) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, e := range b.streams {
-		if e.Size > e.Settled {
+		if e.Size > e.Acked {
 			list = append(list, *e)
 		}
 	}
@@ -146,13 +146,13 @@ func (b *backlog) hasIdentity(match func(identity) bool) bool {
 	return false
 }
 
-// identities has, by stream, those of the logs that are unsettled or were rotated since a time.
+// identities has, by stream, those of the logs that are unacknowledged or were rotated since a time.
 func (b *backlog) identities(since time.Time) map[string]identity {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	all := map[string]identity{}
 	for _, e := range b.streams {
-		if e.Size > e.Settled || e.identity.Rotated && e.identity.MTime > since.UnixNano() {
+		if e.Size > e.Acked || e.identity.Rotated && e.identity.MTime > since.UnixNano() {
 			all[e.Stream] = e.identity
 		}
 	}
@@ -166,7 +166,7 @@ func (b *backlog) estimateLines(stream string, text []byte) {
 	}
 }
 
-// assumedLineBytes stands in where no line of a stream was seen.
+// assumedLineBytes is used where no line of a stream was seen.
 const assumedLineBytes = 200
 
 // linesAfter estimates how many lines follow pos. It is 0 only if no byte does, leading NULs aside.
@@ -174,4 +174,34 @@ func (e extent) linesAfter(pos int64) int64 {
 	pos = max(pos, e.identity.Prefix.From)
 	length := cmp.Or(e.LineBytes, assumedLineBytes)
 	return (max(0, e.Size-pos) + length - 1) / length
+}
+
+// measure notes the size and the identity of the open file f, unless it has lost the content of its stream.
+func (b *backlog) measure(f *tailFile) (rewritten bool) {
+	s := f.ownStream()
+	info, err := f.f.Stat()
+	if s == nil || f.gzip != nil || err != nil {
+		return false
+	}
+	last := b.get(s.name).identity
+	s.prefix = last.Prefix
+	prefix, readErr := f.extendPrefix(s.prefix, info.Size())
+	held, err := s.heldBy(&tailFile{f: f.f, size: info.Size()}) // last, so that a truncation meanwhile is seen
+	if held && readErr == nil {
+		if last.Prefix.Len == 0 {
+			f.size = min(f.size, info.Size()) // the last look may have seen an earlier log with the same header
+		}
+		s.prefix = prefix
+		b.grew(s.name, info.Size(), s.print)
+		id := identity{Path: f.path, Prefix: prefix, Inode: f.id.Inode, Born: f.born, MTime: info.ModTime().UnixNano()}
+		id.FirstMTime = cmp.Or(last.FirstMTime, id.MTime)
+		b.identify(s.name, id)
+	}
+	return !held && err == nil
+}
+
+// measureEarly is measure until the whole prefix of f is read. Until then, all that a look compares may be a header.
+func (b *backlog) measureEarly(f *tailFile) (rewritten bool) {
+	id := b.get(f.stream).identity
+	return (id.Prefix.Len < prefixMax || f.pos < id.end()) && b.measure(f)
 }

@@ -1,8 +1,10 @@
 package taildir
 
 import (
-	"cmp"
+	"encoding/json"
+	"log/slog"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -12,227 +14,190 @@ import (
 
 const (
 	backlogFile = "taildir-backlog.json"
-	// finishedFile has rotations.finished, which is long and seldom changes.
+	// finishedFile has the finishedLogs, whose list is long and seldom changes.
 	finishedFile = "taildir-finished.json"
 )
 
 // savedBacklog tells the next start what this run had yet to deliver.
 //
-// Invariant: a stream is durably out of Unsettled before its checkpoint is dropped. So one
+// Invariant: a stream is durably out of Unacked before its checkpoint is dropped. So one
 // that is listed and has no checkpoint was never delivered.
 type savedBacklog struct {
 	Patterns   []string            `json:"patterns"`
 	Checked    time.Time           `json:"checked"`            // see rotations
-	Finished   [][2]uint64         `json:"finished,omitempty"` // only read; see rotations.oldPrints
-	Unsettled  []extent            `json:"unsettled,omitempty"`
+	Finished   oldPrints           `json:"finished,omitempty"` // only read; see oldPrints
+	Unacked    []extent            `json:"unsettled,omitempty"`
 	Identities map[string]identity `json:"identities,omitempty"`
 	Empty      []identity          `json:"empty,omitempty"` // see emptyLogs
 }
 
-// backlogWriter is the state of saving the backlog.
+// backlogWriter saves the backlog, with what the search for rotated logs must know at the next start.
+// A failed save stops no delivery, but no checkpoint is dropped until one succeeds.
 type backlogWriter struct {
-	loaded  bool // saving before that would erase the last run's
-	last    []extent
-	at      time.Time     // of the last measurement
-	tried   time.Time     // to save
-	rest    time.Duration // that the last save has earned
+	log      *slog.Logger
+	dir      string   // the source's own folder
+	patterns []string // of the file groups
+
+	groups    fileGroups
+	backlog   *backlog
+	finished  *finishedLogs
+	positions *positions
+	files     *fileSet
+	rotations *rotations
+
+	// begun says that the start has taken up the last run's backlog. Saving before that would erase it.
+	begun bool
+	// last is what the file lists as unacknowledged. update writes only if that has changed.
+	last []extent
+	// at is when update last measured, and rest how long it then pauses. That keeps the cost of
+	// measuring many files to a fixed share of the time.
+	at   time.Time
+	rest time.Duration
+	// tried is when the last save ended. failing says that it failed, which is logged once.
+	tried   time.Time
 	failing bool
 }
 
-// loadBacklog gives each stored stream its extent, and adds the last run's streams without a checkpoint.
-func (t *taildir) loadBacklog() {
-	for _, s := range t.stored.byName {
-		t.backlog.add(s.at[0], s.print, time.Time{})
-		t.noteFormerLog(s.path)
+// load gives each stored stream its extent, and adds the last run's streams without a checkpoint.
+func (w *backlogWriter) load() {
+	for _, s := range w.positions.stored.byName {
+		w.backlog.add(s.at[0], s.print, time.Time{})
+		w.files.noteFormerLog(s.path)
 	}
-	if t.backlogStale {
+	if w.positions.backlogStale {
 		return
 	}
-	saved := loadState[savedBacklog](filepath.Join(t.dir, backlogFile))
-	t.rotations.regrouped = saved.Patterns != nil && !slices.Equal(saved.Patterns, t.patterns)
-	t.loadEmptyLogs(saved.Empty)
-	t.rotations.checked = saved.Checked
-	t.rotations.oldPrints = saved.Finished
-	t.rotations.finished = loadState[[]identity](filepath.Join(t.dir, finishedFile))
-	for _, e := range saved.Unsettled {
-		if t.skipsAll() {
-			t.log.Warn("position file was cleared and skipToEnd is set; skipping unread lines", "file", e.asStored().path, "bytes", e.Size-e.Settled)
+	saved := loadState[savedBacklog](filepath.Join(w.dir, backlogFile))
+	w.rotations.resume(saved, saved.Patterns != nil && !slices.Equal(saved.Patterns, w.patterns))
+	w.finished.load()
+	for _, e := range saved.Unacked {
+		if w.positions.skipsAll() {
+			w.log.Warn("position file was cleared and skipToEnd is set; skipping unread lines", "file", e.asStored().path, "bytes", e.Size-e.Acked)
 			continue
 		}
-		if s := e.asStored(); t.checkpoints[s.name] == nil && s.path != "" && t.groupOfStream(s) != nil {
-			t.lives[s.id.Inode] = max(t.lives[s.id.Inode], s.generation+1)
-			t.addUnstored(s)
+		if s := e.asStored(); w.positions.atStart[s.name] == nil && s.path != "" && w.groups.ofStream(s) != nil {
+			w.positions.noteGeneration(s.id.Inode, s.generation)
+			w.rotations.addUnstored(s)
 		}
-		t.backlog.update(e.Stream, func(now *extent) {
+		w.backlog.update(e.Stream, func(now *extent) {
 			now.Size = max(now.Size, e.Size)
 			now.LineBytes = e.LineBytes
 		})
 	}
-	for _, s := range slices.AppendSeq(slices.Clone(t.rotations.unstored), maps.Values(t.stored.byName)) {
+	for _, s := range slices.AppendSeq(slices.Clone(w.rotations.unstored), maps.Values(w.positions.stored.byName)) {
 		s.prefix = saved.Identities[s.name].Prefix
-		t.backlog.identify(s.name, saved.Identities[s.name])
+		w.backlog.identify(s.name, saved.Identities[s.name])
 	}
 }
 
-// readByOthers reports whether Flume or another source may have read the logs since the last run.
-func (t *taildir) readByOthers() bool { return t.precedence >= entriesWin && len(t.listed) > 0 }
+// begin saves all that is unread at a start, before the channel can block the source.
+func (w *backlogWriter) begin() {
+	w.begun = true
+	w.save(saveState)
+}
 
-// noteBacklog measures the backlog and saves its changes, if interval has passed since it last did.
-func (t *taildir) noteBacklog(interval time.Duration) {
-	w := &t.backlogWriter
-	if !w.loaded || time.Since(w.at) < max(interval, w.rest) {
+// failedJustNow keeps a full disk from being tried in every round.
+func (w *backlogWriter) failedJustNow() bool { return w.failing && time.Since(w.tried) < lookInterval }
+
+// update measures the backlog and saves its changes, if interval has passed since it last did.
+func (w *backlogWriter) update(interval time.Duration) {
+	if !w.begun || time.Since(w.at) < max(interval, w.rest) {
 		return
 	}
 	w.at = time.Now()
-	t.measureBacklog()
+	w.files.measureBacklog()
 	same := func(x, y extent) bool { return x.Stream == y.Stream && x.Size == y.Size }
-	if !slices.EqualFunc(w.last, t.backlog.unsettled(), same) {
-		t.saveBacklog(saveStateUnsynced)
+	if !slices.EqualFunc(w.last, w.backlog.unacked(), same) {
+		w.save(saveStateUnsynced)
 	}
 	w.rest = fileio.RestAfter(time.Since(w.at))
 }
 
-// syncBacklog measures the backlog, and reports whether it could save it durably.
-func (t *taildir) syncBacklog() bool {
-	t.measureBacklog()
-	return t.saveBacklog(saveState)
+// sync measures the backlog, and reports whether it could save it durably.
+func (w *backlogWriter) sync() bool {
+	w.files.measureBacklog()
+	return w.save(saveState)
 }
 
-func (t *taildir) saveBacklog(save func(path string, state any) error) bool {
-	w := &t.backlogWriter
-	r := &t.rotations
-	state := savedBacklog{Patterns: t.patterns, Checked: r.checked, Unsettled: t.backlog.unsettled(), Identities: t.backlog.identities(r.checked.Add(-copyAgeMax))}
-	state.Empty = t.emptyLogs()
-	var err error
-	if r.unsaved {
-		err = saveState(filepath.Join(t.dir, finishedFile), r.finished)
-		r.unsaved = err != nil
+func (w *backlogWriter) save(save func(path string, state any) error) bool {
+	state := savedBacklog{Patterns: w.patterns, Checked: w.rotations.checked, Unacked: w.backlog.unacked(), Identities: w.backlog.identities(w.rotations.checked.Add(-copyAgeMax))}
+	state.Empty = w.files.emptyLogs()
+	// The finished logs go first: once a stream is out of the backlog, only they keep its rotated
+	// file from being delivered as an unseen log.
+	err := w.finished.save()
+	if err == nil {
+		err = save(filepath.Join(w.dir, backlogFile), state)
 	}
 	if err == nil {
-		err = save(filepath.Join(t.dir, backlogFile), state)
-	}
-	if err == nil {
-		w.last = state.Unsettled
+		w.last = state.Unacked
 	} else if !w.failing {
-		t.log.Warn("cannot save which logs have unread lines; a restart may miss those that were rotated", "err", err)
+		w.log.Warn("cannot save which logs have unread lines; a restart may miss those that were rotated", "err", err)
 	}
 	w.tried = time.Now()
 	w.failing = err != nil
 	return err == nil
 }
 
-// measureBacklog notes the sizes of the files that are being read or wait for their turn.
-func (t *taildir) measureBacklog() {
-	for _, f := range t.order {
-		if f.dirty && f.gzip == nil && !t.hasLeft(f) {
-			f.peek(func() {
-				if f.stream == "" && f.reserved == nil {
-					t.reserve(f)
-				}
-				if t.measure(f) {
-					t.rotations.ended = time.Now()
-				}
-			})
-		}
+// finishedMax is how many identities of finished logs are kept, the newest ones.
+const finishedMax = 1000
+
+// finishedLogs lists the rotated logs that need no stream: they are delivered, or are not to be.
+// Compressing one may give it a new time, and without this list it would then be read as an unseen log.
+type finishedLogs struct {
+	path    string
+	list    []identity // oldest first, at most finishedMax
+	unsaved bool       // list differs from the file
+}
+
+func (l *finishedLogs) load() { l.list = loadState[[]identity](l.path) }
+
+// add ignores an identity without a path: nothing was seen of that log.
+func (l *finishedLogs) add(id identity) {
+	if id.Path != "" && !slices.Contains(l.list, id) {
+		l.unsaved = true
+		l.list = append(l.list, id)
+		l.list = l.list[max(0, len(l.list)-finishedMax):]
 	}
 }
 
-// ownStream is the stream that f has or has reserved, or nil.
-func (f *tailFile) ownStream() *storedStream {
-	if f.stream != "" {
-		return f.asStored()
+// save is durable when it returns nil.
+func (l *finishedLogs) save() error {
+	if !l.unsaved {
+		return nil
 	}
-	return f.reserved
+	err := saveState(l.path, l.list)
+	l.unsaved = err != nil
+	return err
 }
 
-// measure notes the size and the identity of the open file f, unless it has lost the content of its stream.
-func (t *taildir) measure(f *tailFile) (rewritten bool) {
-	s := f.ownStream()
-	info, err := f.f.Stat()
-	if s == nil || f.gzip != nil || err != nil {
-		return false
+// loadState is the zero value if the file is missing or damaged.
+func loadState[T any](path string) T {
+	var state, zero T
+	text, err := os.ReadFile(path)
+	if err != nil || json.Unmarshal(text, &state) != nil {
+		return zero
 	}
-	last := t.backlog.get(s.name).identity
-	s.prefix = last.Prefix
-	prefix, readErr := f.extendPrefix(s.prefix, info.Size())
-	held, err := s.heldBy(&tailFile{f: f.f, size: info.Size()}) // last, so that a truncation meanwhile is seen
-	if held && readErr == nil {
-		if last.Prefix.Len == 0 {
-			f.size = min(f.size, info.Size()) // the last look may have seen an earlier log with the same header
-		}
-		s.prefix = prefix
-		t.backlog.grew(s.name, info.Size(), s.print)
-		id := identity{Path: f.path, Prefix: prefix, Inode: f.id.Inode, Born: f.born, MTime: info.ModTime().UnixNano()}
-		id.FirstMTime = cmp.Or(last.FirstMTime, id.MTime)
-		t.backlog.identify(s.name, id)
-	}
-	return !held && err == nil
+	return state
 }
 
-// measureEarly is measure until the whole prefix of f is read. Until then, all that a look compares may be a header.
-func (t *taildir) measureEarly(f *tailFile) (rewritten bool) {
-	id := t.backlog.get(f.stream).identity
-	return (id.Prefix.Len < prefixMax || f.pos < id.end()) && t.measure(f)
-}
-
-// isIn reports whether the open, uncompressed file f has the content of s now.
-func (s *storedStream) isIn(f *tailFile) bool {
-	info, err := f.f.Stat()
+// saveState replaces a file of the source's folder durably.
+func saveState(path string, state any) error {
+	text, err := json.Marshal(state)
 	if err != nil {
-		return false
+		return err
 	}
-	held, _ := s.heldBy(&tailFile{f: f.f, size: info.Size()})
-	return held
+	return fileio.ReplaceFileMode(path, text, 0o600)
 }
 
-// reserve finds or names the stream of an open file before its first turn, since the file may be rotated first.
-func (t *taildir) reserve(f *tailFile) {
-	if f.lookAhead() != nil {
-		return
-	}
-	if f.print.n == 0 {
-		t.expect(f, 0)
-		return
-	}
-	s, pos, err := t.startOf(f)
-	if s != nil || err != nil {
-		f.reserved = s
-		return
-	}
-	head := make([]byte, f.print.n)
-	if _, err := f.f.ReadAt(head, 0); err != nil || printOfBytes(head) != f.print {
-		return
-	}
-	if t.copies != nil && (t.copies.plain || !f.listed) && t.backlog.begins(head) {
-		return // its turn tells whether it is a copy
-	}
-	tail, err := fileio.ChecksumBefore(f.f, pos)
+// saveStateUnsynced survives a kill. A power failure may leave the earlier state, or none.
+func saveStateUnsynced(path string, state any) error {
+	text, err := json.Marshal(state)
 	if err != nil {
-		return
+		return err
 	}
-	ahead := tailFile{stream: t.freshStream(f), pos: pos, data: f.data, mtime: f.mtime, window: fileio.NewReadWindow(tail)}
-	f.reserved = ahead.storedAtPos()
-	t.backlog.add(f.reserved.at[0], f.print, time.Now())
-	t.backlog.estimateLines(ahead.stream, head)
-	t.expect(f, pos)
-}
-
-// expect corrects the position file's entry of a file without a stream, which may be that of an earlier file with its inode.
-func (t *taildir) expect(f *tailFile, pos int64) {
-	t.book.forget(f.emptyName())
-	t.book.set(f.emptyName(), position{Inode: f.id.Inode, Pos: pos, Path: f.path}, f.listed)
-}
-
-// claimReserved returns the name that reserve has made for f, or "".
-func (t *taildir) claimReserved(f *tailFile) string {
-	s := f.reserved
-	f.reserved = nil
-	if s == nil || t.stored.byName[s.name] != nil {
-		return ""
+	temp := filepath.Join(filepath.Dir(path), "."+filepath.Base(path)+".tmp")
+	if err := os.WriteFile(temp, text, 0o600); err != nil {
+		return err
 	}
-	if int64(s.at[0].Pos) != f.pos { // it has turned out to be a copy
-		t.backlog.remove(s.name)
-		return ""
-	}
-	return s.name
+	return os.Rename(temp, path)
 }

@@ -17,11 +17,11 @@ func TestTheBacklogListsAStreamUntilAllThatWasSentIsSettled(t *testing.T) {
 		t.Errorf("71 bytes of 10-byte lines: got %d lines, want 8", got)
 	}
 	b.end("s")
-	if got := b.unsettled(); len(got) != 1 || got[0].Size != 30 {
+	if got := b.unacked(); len(got) != 1 || got[0].Size != 30 {
 		t.Errorf("after its end: got %+v, want the 30 bytes that were sent", got)
 	}
-	b.settle(at(30))
-	if got := b.unsettled(); got != nil {
+	b.ack(at(30))
+	if got := b.unacked(); got != nil {
 		t.Errorf("once settled: got %+v, want nothing", got)
 	}
 }
@@ -41,7 +41,7 @@ func TestRotatedNamesAreToldFromThoseOfOtherLogs(t *testing.T) {
 
 // The position file gets that position, and counts after a crash that leaves no checkpoint.
 func TestANewLogIsNotExpectedAtThePositionOfItsInodesLastFile(t *testing.T) {
-	source := &taildir{stored: newStoredIndex()}
+	source := &positions{backlog: new(backlog), stored: newStoredIndex()}
 	source.stored.add(&storedStream{path: "app.log", born: 1, at: []api.Checkpoint{{Pos: 336}}})
 	for born, want := range map[int64]int64{1: 336, 2: 0} {
 		if got := source.expectedPos(&tailFile{path: "app.log", born: born}); got != want {
@@ -51,12 +51,12 @@ func TestANewLogIsNotExpectedAtThePositionOfItsInodesLastFile(t *testing.T) {
 }
 
 func TestAFileThatReturnsIsNotListedAtAnUnsettledPosition(t *testing.T) {
-	source := &taildir{backlog: backlog{streams: map[string]*extent{"s": {sent: 30}}}}
+	source := &positions{backlog: &backlog{streams: map[string]*extent{"s": {sent: 30}}}}
 	s := &storedStream{name: "s", at: []api.Checkpoint{{Stream: "s", Pos: 30}}}
 	for _, want := range []int64{0, 30} {
 		if got := source.safePos(s); got != want {
 			t.Errorf("with %d bytes settled the position is %d", want, got)
 		}
-		source.backlog.settle(s.at[0])
+		source.backlog.ack(s.at[0])
 	}
 }

@@ -107,10 +107,10 @@ func (c carriedEnds) addTo(at api.Checkpoint) api.Checkpoint {
 }
 
 // sendCarried sends a batch that begins with the waiting event of old, unless that is nil.
-func (t *taildir) sendCarried(ctx context.Context, batch *record.Slab, at api.Checkpoint, old *tailFile) error {
-	ends := t.passCarried(old)
-	t.carried.set(at.Stream, ends)
-	if err := t.send(ctx, batch, t.carried.addTo(at)); err != nil {
+func (em *emitter) sendCarried(ctx context.Context, batch *record.Slab, at api.Checkpoint, old *tailFile) error {
+	ends := em.passCarried(old)
+	em.carried.set(at.Stream, ends)
+	if err := em.send(ctx, batch, em.carried.addTo(at)); err != nil {
 		return err
 	}
 	for _, end := range ends {
@@ -118,7 +118,7 @@ func (t *taildir) sendCarried(ctx context.Context, batch *record.Slab, at api.Ch
 		if strings.HasPrefix(end.Stream, keptPrefix) {
 			at = api.Checkpoint{Stream: end.Stream, Gone: true}
 		}
-		if err := t.send(ctx, record.NewSlab(0), at); err != nil {
+		if err := em.send(ctx, record.NewSlab(0), at); err != nil {
 			return err
 		}
 	}
@@ -126,13 +126,13 @@ func (t *taildir) sendCarried(ctx context.Context, batch *record.Slab, at api.Ch
 }
 
 // passCarried moves old past its waiting event, and likewise the files in which that began.
-func (t *taildir) passCarried(old *tailFile) []carriedEnd {
-	e, ok := t.text.waiting.events[old]
+func (em *emitter) passCarried(old *tailFile) []carriedEnd {
+	e, ok := em.text.waiting.events[old]
 	if !ok {
 		return nil
 	}
-	delete(t.text.waiting.events, old)
-	ends := t.passCarried(e.from)
+	delete(em.text.waiting.events, old)
+	ends := em.passCarried(e.from)
 	if old.kept() {
 		return append(ends, carriedEnd{Stream: old.stream, Pos: uint64(e.end)})
 	}
@@ -149,7 +149,7 @@ func (t *taildir) passCarried(old *tailFile) []carriedEnd {
 }
 
 // withCarried returns the checkpoints as they would be had no crash kept those of sendCarried from the disk.
-func (t *taildir) withCarried(stored map[string][]api.Checkpoint) map[string][]api.Checkpoint {
+func (em *emitter) withCarried(stored map[string][]api.Checkpoint) map[string][]api.Checkpoint {
 	all := maps.Clone(stored)
 	for stream, at := range stored {
 		var d carriedData
@@ -163,20 +163,20 @@ func (t *taildir) withCarried(stored map[string][]api.Checkpoint) map[string][]a
 		for _, end := range missing {
 			ahead := slices.DeleteFunc(slices.Clone(all[end.Stream]), func(c api.Checkpoint) bool { return c.Pos <= end.Pos })
 			all[end.Stream] = slices.Insert(ahead, 0, end.checkpoint())
-			t.passed = append(t.passed, end.checkpoint())
+			em.passed = append(em.passed, end.checkpoint())
 		}
-		t.carried.set(stream, missing)
+		em.carried.set(stream, missing)
 	}
 	return all
 }
 
 // storePassed stores what withCarried has raised.
-func (t *taildir) storePassed(ctx context.Context) error {
-	for _, at := range t.passed {
-		if t.stored.byName[at.Stream] == nil && !strings.HasPrefix(at.Stream, keptPrefix) {
+func (em *emitter) storePassed(ctx context.Context) error {
+	for _, at := range em.passed {
+		if em.positions.stored.byName[at.Stream] == nil && !strings.HasPrefix(at.Stream, keptPrefix) {
 			continue // the position file has overruled it
 		}
-		if err := t.send(ctx, record.NewSlab(0), at); err != nil {
+		if err := em.send(ctx, record.NewSlab(0), at); err != nil {
 			return err
 		}
 	}
@@ -184,43 +184,44 @@ func (t *taildir) storePassed(ctx context.Context) error {
 }
 
 // keepWaiting stores the waiting event of a truncated file, for the new content to continue.
-func (t *taildir) keepWaiting(ctx context.Context, f *tailFile) error {
-	e, ok := t.text.waiting.events[f]
+func (em *emitter) keepWaiting(ctx context.Context, f *tailFile) error {
+	e, ok := em.text.waiting.events[f]
 	if !ok || len(e.body) > keptBytesMax || e.from != nil {
-		return t.flushWaiting(ctx, f)
+		return em.flushWaiting(ctx, f)
 	}
-	delete(t.text.waiting.events, f)
+	delete(em.text.waiting.events, f)
 	data, _ := json.Marshal(keptData{f.path, e.body, f.pos}) // it cannot fail
 	at := api.Checkpoint{Stream: keptPrefix + f.stream, Pos: 1, Data: data}
-	t.awaitKept(at, f.group)
-	if err := t.send(ctx, record.NewSlab(0), at); err != nil {
+	em.awaitKept(at, f.group)
+	if err := em.send(ctx, record.NewSlab(0), at); err != nil {
 		return err
 	}
 	f.pos, f.sent.at.Pos = e.end, uint64(e.end)
-	return t.sendPosition(ctx, f)
+	return em.sendPosition(ctx, f)
 }
 
 // awaitKept has the event in a checkpoint wait like that of a file.
-func (t *taildir) awaitKept(at api.Checkpoint, g *tailGroup) {
+func (em *emitter) awaitKept(at api.Checkpoint, g *tailGroup) {
 	var d keptData
 	if json.Unmarshal(at.Data, &d) != nil || at.Pos > 1 {
-		t.ended = append(t.ended, endedStream{name: at.Stream})
+		em.positions.end(at.Stream)
 		return
 	}
 	f := &tailFile{
 		stream: at.Stream, path: d.Path, firstPath: d.Path, mtime: time.Now(), pos: d.At, size: 2, sent: sentState{at: at},
-		group: cmp.Or(g, t.groupOf(filepath.Dir(d.Path)), t.groups[0]),
+		group: cmp.Or(g, em.groups.ofDir(filepath.Dir(d.Path)), em.groups[0]),
 	}
-	w := &t.text.waiting
-	e := waitingEvent{body: append([]byte{}, d.Body...), end: f.size, deadline: time.Now().Add(cmp.Or(w.timeout, t.idle))}
-	if w.events[f] = e; w.next.IsZero() || e.deadline.Before(w.next) {
+	w := &em.text.waiting
+	e := waitingEvent{body: append([]byte{}, d.Body...), end: f.size, deadline: time.Now().Add(cmp.Or(w.timeout, em.idle.timeout))}
+	w.events[f] = e
+	if w.next.IsZero() || e.deadline.Before(w.next) {
 		w.next = e.deadline
 	}
 }
 
-// keptOf is the stand-in for the kept event of a stream, or nil.
-func (t *taildir) keptOf(stream string) *tailFile {
-	for f := range t.text.waiting.events {
+// keptOf is the placeholder for the kept event of a stream, or nil.
+func (em *emitter) keptOf(stream string) *tailFile {
+	for f := range em.text.waiting.events {
 		if f.stream == keptPrefix+stream {
 			return f
 		}
@@ -230,20 +231,11 @@ func (t *taildir) keptOf(stream string) *tailFile {
 
 // dropKept forgets the kept event of the rotated copy f if f is about to yield it again, as after
 // a crash between the two checkpoints of keepWaiting.
-func (t *taildir) dropKept(ctx context.Context, f *tailFile) error {
-	kept := t.keptOf(f.stream)
+func (em *emitter) dropKept(ctx context.Context, f *tailFile) error {
+	kept := em.keptOf(f.stream)
 	if kept == nil || kept.pos < f.pos {
 		return nil
 	}
-	delete(t.text.waiting.events, kept)
-	return t.forgetStream(ctx, kept.stream)
-}
-
-// mayKeepLastEvent reports whether the live log may continue the last event of the rotated copy f.
-func (t *taildir) mayKeepLastEvent(f *tailFile) bool {
-	if t.copies == nil || !t.text.joins() || f.gzip != nil || t.byPath[f.path] == nil || t.keptOf(f.stream) != nil {
-		return false
-	}
-	comesBetween := func(s *storedStream) bool { return s.path == f.path }
-	return !slices.ContainsFunc(t.rotations.unstored, comesBetween) && !f.endsInLine()
+	delete(em.text.waiting.events, kept)
+	return em.forgetStream(ctx, kept.stream)
 }

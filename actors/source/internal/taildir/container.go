@@ -16,21 +16,21 @@ func isEarlierLog(old, f *tailFile) bool {
 	return f.path == live || strings.HasPrefix(f.path, live+".")
 }
 
-// cutContainerEvents is cutEvents with format = container. What waits at the end of a file
+// parseContainerEvents is parseEvents with format = container. What waits at the end of a file
 // are entries as the runtime wrote them.
-func (b *textBlock) cutContainerEvents(batchSize int, endsLine, endsEvent bool) {
+func (b *textBlock) parseContainerEvents(batchSize int, endsLine, endsEvent bool) {
 	j := b.container
 	defer j.Reset()
 	var carried []byte
 	for from := b.at; b.at < len(b.raw); {
-		line, next, cut := b.line(endsLine)
+		line, next, tooLong := b.line(endsLine)
 		if next == b.at {
 			break
 		}
-		if cut {
+		if tooLong {
 			j.End()
 			if b.takeGroups(batchSize) {
-				b.at, b.cut = next, true
+				b.at, b.tooLong = next, true
 				b.emit(line)
 			}
 			return
@@ -44,7 +44,8 @@ func (b *textBlock) cutContainerEvents(batchSize int, endsLine, endsEvent bool) 
 			}
 		}
 		b.at = next
-		if j.Add(line, next); !b.takeGroups(batchSize) {
+		j.Add(line, next)
+		if !b.takeGroups(batchSize) {
 			return
 		}
 	}

@@ -9,10 +9,7 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 
-	"github.com/sluicehq/sluice/actors/source/api"
-	"github.com/sluicehq/sluice/actors/source/internal/batching"
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -23,96 +20,45 @@ import (
 // The decision rests on stored checkpoints and the files alone, so a restart at any
 // moment comes to the same result.
 
-// copyFinder recognizes copies of followed files. It is nil if that is turned off.
-type copyFinder struct {
-	plain  bool // copies that are not compressed count too
-	urgent bool // a copy was found and has its turn before anything waits
+// copyPolicy says which files that match are recognized as copies of a followed log.
+type copyPolicy struct {
+	recognized bool // compressed ones are, and the checkpoints of ended streams are kept for them
+	plain      bool // so are the others; it implies recognized
 }
 
-func newCopyFinder(settings topologies.Settings) *copyFinder {
+func newCopyPolicy(settings topologies.Settings) copyPolicy {
 	mode := strings.ToLower(settings.String("gzipFiles"))
 	if mode != "raw" && mode != "skip" && mode != "read" {
 		settings.Fail("gzipFiles", fmt.Sprintf("%q is not one of raw, skip, read", mode))
 	}
 	if mode == "raw" && !settings.Has("copyTruncate") { // recognizing copies takes decompressing them
-		return nil
+		return copyPolicy{}
 	}
-	if plain := settings.Bool("copyTruncate"); plain || mode == "read" {
-		return &copyFinder{plain: plain}
-	}
-	return nil
+	plain := settings.Bool("copyTruncate")
+	return copyPolicy{recognized: plain || mode == "read", plain: plain}
 }
 
-func (x *copyFinder) takeUrgent() bool {
-	if x == nil || !x.urgent {
-		return false
-	}
-	x.urgent = false
-	return true
+// copyFinder pairs streams with the files that rotation has put their content into. It searches in both
+// directions: the stream of a new file (this file), and the files of an ended stream (rotated.go). It
+// records its findings in the backlog and the schedule, and emits nothing.
+//
+// A wrong match skips lines, and a missed one repeats them. So the content has to agree, and where
+// that is short, the name or the times too.
+type copyFinder struct {
+	copies copyPolicy
+
+	groups    fileGroups
+	backlog   *backlog
+	finished  *finishedLogs
+	positions *positions
+	files     *fileSet
+
+	// downSince is the time up to which the last run had accounted for all rotated files. Zero: unknown.
+	downSince time.Time
 }
 
-// sentState is a file as of its last checkpoint. The file's own fields may already
-// describe other content when a truncation is noticed.
-type sentState struct {
-	at    api.Checkpoint
-	path  string
-	print fingerprint
-}
-
-// markSent returns the checkpoint of f, which is about to be emitted.
-func (f *tailFile) markSent() api.Checkpoint {
-	f.sent = sentState{f.checkpoint(), f.path, f.print}
-	return f.sent.at
-}
-
-// asStored is the stream of f as the next start would find it.
-func (f *tailFile) asStored() *storedStream {
-	at := []api.Checkpoint{f.sent.at}
-	for _, pos := range f.bounds {
-		if pos > f.sent.at.Pos {
-			at = append(at, api.Checkpoint{Stream: f.stream, Pos: pos})
-		}
-	}
-	s := newStoredStream(f.stream, at)
-	s.left, s.lost = time.Now(), time.Now()
-	if !f.listed {
-		s.lost = f.unlisted
-	}
-	return s
-}
-
-// stem is a file's name up to its first dot.
-func stem(path string) string {
-	name := filepath.Base(path)
-	if dot := strings.IndexByte(name[1:], '.'); dot >= 0 {
-		return name[:1+dot]
-	}
-	return name
-}
-
-// namedAfter reports whether rotation may have made the name of later from that of
-// original: app.log.1, app-20260101.log.gz or app.log.2.gz from app.log.
-func namedAfter(later, original string) bool {
-	if original == "" || isGzip(original) {
-		return false
-	}
-	name := filepath.Base(later)
-	rest, ok := strings.CutPrefix(name, stem(original))
-	return ok && len(name) > len(filepath.Base(original)) && isSeparator(rune(rest[0]))
-}
-
-// rotatedFrom is namedAfter without the names that are as usual for another log, such as
-// app-worker.log, or app.log.1 in the directory of another host.
-func rotatedFrom(later, original string) bool {
-	if !namedAfter(later, original) {
-		return false
-	}
-	dir := filepath.Dir(later)
-	near := dir == filepath.Dir(original) || filepath.Dir(dir) == filepath.Dir(original)
-	return near && (strings.HasPrefix(filepath.Base(later), filepath.Base(original)) || related(later, original))
-}
-
-func isSeparator(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
+// resume precedes the first search.
+func (cf *copyFinder) resume(downSince time.Time) { cf.downSince = downSince }
 
 // origin is the name under which the content of f was last read.
 func (f *tailFile) origin() string {
@@ -122,54 +68,54 @@ func (f *tailFile) origin() string {
 	return f.path
 }
 
-// identifyCopy gives f its stream if it is a copy. It is also true, without a stream,
-// while f must wait for its original.
-func (t *taildir) identifyCopy(ctx context.Context, f *tailFile) (isCopy bool, err error) {
-	if t.copies == nil || !t.copies.plain && f.gzip == nil && f.listed {
-		return false, nil
+// streamOfCopy returns the ended stream whose content f has, or nil if f is no copy. waits says that this
+// cannot be told until another file has had its turn; f must not be read meanwhile, or its lines would be
+// delivered twice.
+func (cf *copyFinder) streamOfCopy(ctx context.Context, f *tailFile) (_ *storedStream, waits bool, err error) {
+	if !cf.copies.recognized || !cf.copies.plain && f.gzip == nil && f.listed {
+		return nil, false, nil
 	}
-	if _, listed := t.entryOf(f); f.reset || listed && t.precedence >= entriesWin {
-		return false, nil
+	// The operator's entry counts, even for a copy.
+	if _, listed := cf.positions.entryOf(f); f.reset || listed && cf.positions.precedence >= entriesWin {
+		return nil, false, nil
 	}
-	if own, err := newestHeld(append(t.storedOf(f), t.renumbered(f)...), f); own != nil || err != nil {
-		return false, err
+	if own, err := newestHeld(append(cf.positions.storedOf(f), cf.positions.renumbered(f)...), f); own != nil || err != nil {
+		return nil, false, err
 	}
 	head := &fileHead{bytes: make([]byte, f.print.n)}
 	if n, err := f.content().ReadAt(head.bytes, 0); n < f.print.n {
-		return true, ignoreEOF(err)
+		return nil, true, ignoreEOF(err)
 	}
 	name := filepath.Base(f.path)
 	unrelated := 0
-	for _, original := range slices.Backward(t.order) {
+	for _, original := range slices.Backward(cf.files.order) {
 		origin := original.origin()
 		named := origin != "" && origin[strings.LastIndexByte(origin, '/')+1] == name[0] && rotatedFrom(f.path, origin)
-		if !named && (original.stream == "" || !head.has(original.sent.print)) || original == f || original.gzip != nil || t.hasLeft(original) {
+		if !named && (original.stream == "" || !head.has(original.sent.print)) || original == f || original.gzip != nil || cf.files.hasLeft(original) {
 			continue
 		}
 		if !named {
-			if unrelated++; unrelated > unrelatedMax { // or many logs with one header would take quadratic time
+			unrelated++
+			if unrelated > unrelatedMax { // or many logs with one header would take quadratic time
 				continue
 			}
 		}
-		if wait, err := t.waitsFor(f, head, original, named); wait || err != nil {
-			return true, err
+		if wait, err := cf.waitsFor(f, head, original, named); wait || err != nil {
+			return nil, true, err
 		}
 	}
-	for _, s := range t.stored.byName {
-		if head.has(s.print) && s.id != f.id && t.heldByOwnFile(s) {
-			return true, nil // until that file has had its turn
+	for _, s := range cf.positions.stored.byName {
+		if head.has(s.print) && s.id != f.id && cf.files.heldByOwnFile(s) {
+			return nil, true, nil // until that file has had its turn
 		}
 	}
-	s, err := t.streamCopiedTo(ctx, f, head)
-	if s == nil {
-		return false, err
-	}
-	return true, t.takeOver(ctx, f, s)
+	s, err := cf.streamCopiedTo(ctx, f, head)
+	return s, false, err
 }
 
 // waitsFor reports whether c, which begins with head, has to wait: the original still has
 // all that c has, or it has lost its content and its stream has not ended yet.
-func (t *taildir) waitsFor(c *tailFile, head *fileHead, original *tailFile, named bool) (wait bool, err error) {
+func (cf *copyFinder) waitsFor(c *tailFile, head *fileHead, original *tailFile, named bool) (wait bool, err error) {
 	if original.stream == "" && original.looked.IsZero() {
 		original.peek(func() { _ = original.lookAhead() }) // its turn reports errors
 	}
@@ -201,7 +147,7 @@ func (t *taildir) waitsFor(c *tailFile, head *fileHead, original *tailFile, name
 			intact, _ = original.asStored().heldBy(original)
 		}
 		if !intact {
-			t.schedule.wake(original)
+			cf.files.schedule.wake(original)
 		}
 	})
 	if !named && original.listed && c.suspect.expired() {
@@ -219,31 +165,6 @@ func holdsAll(r io.ReaderAt, sums []fileio.Checksum) bool {
 	return true
 }
 
-// peek calls do with f open, if it can be opened. It does not count as a use of f.
-func (f *tailFile) peek(do func()) {
-	if f.f == nil {
-		grew := f.grew
-		if f.open() != nil {
-			return
-		}
-		f.grew = grew
-		defer f.close()
-	}
-	do()
-}
-
-// lookAhead is look before the turn of a file without a stream.
-func (f *tailFile) lookAhead() error {
-	if codecOf(f.f, f.path) != nil {
-		return errUnfinished // its content is unknown until then
-	}
-	rewritten, err := f.look(time.Now())
-	if rewritten {
-		f.mtime = time.Time{} // so that its turn notices too
-	}
-	return err
-}
-
 const (
 	// copyAgeMax bounds the time between the end of a copy and the truncation.
 	copyAgeMax = 10 * time.Minute
@@ -252,24 +173,24 @@ const (
 )
 
 // streamCopiedTo finds the ended stream that was read furthest of those whose content f has.
-func (t *taildir) streamCopiedTo(ctx context.Context, f *tailFile, head *fileHead) (*storedStream, error) {
+func (cf *copyFinder) streamCopiedTo(ctx context.Context, f *tailFile, head *fileHead) (*storedStream, error) {
 	c, err := f.sample(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var exact, longer *storedStream
-	for _, s := range t.stored.byName {
-		if !head.has(s.print) || s.path == f.path || c.contradicts(t.backlog.get(s.name).identity) || t.heldByOwnFile(s) {
+	for _, s := range cf.positions.stored.byName {
+		if !head.has(s.print) || s.path == f.path || c.contradicts(cf.backlog.get(s.name).identity) || cf.files.heldByOwnFile(s) {
 			continue
 		}
 		if s.at[len(s.at)-1].Pos > uint64(f.size) {
 			if mayBeShortCopy(f, s) && (longer == nil || s.mtime < longer.mtime) {
-				t.findRotated(ctx, s)
-				if c.is(t.backlog.get(s.name).identity) {
+				cf.findRotated(ctx, s)
+				if c.is(cf.backlog.get(s.name).identity) {
 					longer = s
 				}
 			}
-		} else if (exact == nil || s.at[0].Pos > exact.at[0].Pos) && t.mayBeCopy(f, s) {
+		} else if (exact == nil || s.at[0].Pos > exact.at[0].Pos) && cf.mayBeCopy(f, s) {
 			held, err := s.heldBy(f)
 			if err != nil {
 				return nil, err
@@ -283,54 +204,4 @@ func (t *taildir) streamCopiedTo(ctx context.Context, f *tailFile, head *fileHea
 		return exact, nil
 	}
 	return longer, nil
-}
-
-// heldByOwnFile reports whether s has not ended: its own file has it, and has had no turn yet.
-func (t *taildir) heldByOwnFile(s *storedStream) (held bool) {
-	if f := t.files[s.id]; f != nil && f.stream == "" && !s.ended && !isGzip(f.path) {
-		f.peek(func() {
-			if f.lookAhead() == nil {
-				held, _ = s.heldBy(f)
-			}
-		})
-	}
-	return held
-}
-
-// takeOver starts a stream for f where s ended. While the channels differ in s, reading
-// goes on in s, so that the one that is ahead skips what it has.
-func (t *taildir) takeOver(ctx context.Context, f *tailFile, s *storedStream) error {
-	pos, bounds := batching.Resume(s.at)
-	f.pos, f.bounds = min(int64(pos), f.size), bounds
-	f.scanned, f.holeEnd, f.fresh = f.pos, f.pos, false
-	f.csv = csvState{header: s.csvHeader}
-	for ahead := int64(s.at[len(s.at)-1].Pos); f.pos < ahead; {
-		_ = t.text.skipHole(f) // reading meets the same error
-		from := f.pos
-		batch, _, err := t.text.next(ctx, f, t.batchSize, true, true)
-		if err != nil {
-			f.pos, f.scanned = 0, 0
-			return err
-		}
-		if batch == nil {
-			break
-		}
-		batch.SetTime(time.Now().UnixMilli())
-		t.dress(batch, f, from)
-		s.at[0].Pos = uint64(f.pos)
-		if err := t.send(ctx, batch, s.at[0]); err != nil {
-			return err
-		}
-	}
-	tail, err := fileio.ChecksumBefore(f.content(), f.pos)
-	if err != nil {
-		f.pos, f.scanned = 0, 0
-		return err
-	}
-	t.log.Info("file is a rotated copy; continuing where its original was left", "file", f.path, "original", s.path, "at", f.pos)
-	f.bounds = nil
-	t.attach(f, nil, f.pos, 0, tail) // the original's batches may still be on their way
-	f.firstPath, f.fresh = s.path, false
-	f.copiedSize = f.size
-	return t.sendPosition(ctx, f)
 }

@@ -48,18 +48,3 @@ func (f *tailFile) markCSV(batch *record.Slab) {
 		f.remember()
 	}
 }
-
-// inheritHeader gives f the header line of the last content of its inode.
-func (t *taildir) inheritHeader(f *tailFile) {
-	if t.text.csv == nil || f.csv.header != nil {
-		return
-	}
-	generation := -1
-	for _, s := range t.storedOf(f) {
-		sameFile := s.born == f.born && (f.born != 0 || s.path == f.path)
-		if sameFile && s.generation > generation {
-			f.csv.header = s.csvHeader
-			generation = s.generation
-		}
-	}
-}

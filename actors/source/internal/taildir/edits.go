@@ -3,23 +3,55 @@ package taildir
 // The checkpoints are exact and the position file is a copy that lags. But operators steer
 // Flume through that file, so a start has to tell their changes from accidents.
 
-// positionFacts is what a start knows of the position file.
+// positionFacts is what a start knows of the position file. Taking an accident for an edit repeats or
+// skips whole logs, and the opposite only ignores the operator, with a warning. So the file overrules
+// the checkpoints only if no fact offers another explanation.
 type positionFacts struct {
-	newStore bool // the source has never run with this store
-	restored bool // the store comes from a backup
-	unhashed bool // the store does not say what the source wrote
+	// The store, which has the checkpoints.
 
-	missing    bool
-	unchanged  bool // as the last run left it, whether or not that could write it
-	own        bool // a version of the source's that a crash may have left
-	superseded bool // but the source has certainly written a later one
-	leftBehind bool // left by a source before positionFile changed
-	foreign    bool // the positions of a second reader, which say nothing of this source
-	byOther    bool // written by a predecessor, or only about other logs
+	// newStore says that the source has never run with this store, as in a move from Flume. The file's
+	// entries are then all that is known.
+	newStore bool
+	// restored says that the store comes from a backup. The file is ahead of it, and would skip lines
+	// whose events were lost with the channel.
+	restored bool
+	// unhashed says that the store has no hashes of what the source wrote, so an edit cannot be told
+	// from its own text.
+	unhashed bool
 
-	moved   bool // the last run had another path
-	renamed bool // and that is because the operator replaced a working positionFile
-	sameDir bool // the directory of the last run's file is certainly still there
+	// The file's content.
+
+	// missing says that there is no file. That is how Flume's operators have all logs read again, but a
+	// new container has none either.
+	missing bool
+	// unchanged says that the file is as the last run left it, whether or not that could write it. A
+	// read-only file lags for ever, and must not take the logs back at each start.
+	unchanged bool
+	// own says that the source has written this text. A crash between a write and its receipt leaves that.
+	own bool
+	// superseded says that the source has certainly written a later text. With own, somebody has put
+	// a saved copy back, which is an edit.
+	superseded bool
+	// leftBehind says that a source wrote the file before positionFile changed. Once the setting is
+	// changed back, its stale entries would repeat all that was read since.
+	leftBehind bool
+	// foreign says that a second reader shares the file. Its positions would skip lines that this source
+	// has not read; see claim.
+	foreign bool
+	// byOther says that a predecessor wrote the file, or that it lists only other logs. A log without an
+	// entry is then no request to read it again.
+	byOther bool
+
+	// The file's place.
+
+	// moved says that the last run had another path. A new home directory does that too.
+	moved bool
+	// renamed says that the operator has replaced a positionFile that worked, for the same source. With
+	// moved, that is the other way to have Flume read all logs again.
+	renamed bool
+	// sameDir says that the directory of the last run's file is certainly still there. Otherwise a missing
+	// or different file may come from a new container or its image.
+	sameDir bool
 }
 
 // precedence says how the position file ranks against the checkpoints.
@@ -35,6 +67,7 @@ const (
 // decide returns the precedence and, if the operator should hear of it, the reason.
 func (f positionFacts) decide() (_ precedence, reason string) {
 	switch {
+	// The first case that applies counts: from what rules an edit out, to what only makes it uncertain.
 	case f.restored:
 		return ignoreFile, "position file is ignored after a restore"
 	case f.foreign:
@@ -45,12 +78,14 @@ func (f positionFacts) decide() (_ precedence, reason string) {
 		return checkpointsWin, ""
 	case f.missing:
 		return f.decideMissing()
+	// The text may be the source's own, which lags behind the checkpoints.
 	case f.unhashed, f.own && (!f.superseded || !f.sameDir):
 		return checkpointsWin, ""
 	case f.leftBehind:
 		return ignoreFile, "position file is from before positionFile changed"
 	case f.byOther:
 		return entriesWin, "position file was written by another source"
+	// An entry was certainly put there by somebody, but a missing one may be an accident.
 	case !f.sameDir, f.moved && !f.renamed:
 		return entriesWin, "position file has changed, but its directory may be a new one"
 	}

@@ -8,12 +8,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
 	"github.com/sluicehq/sluice/actors/source/internal/containerlog"
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
@@ -45,46 +48,57 @@ func printOfBytes(head []byte) fingerprint {
 	return fingerprint{n: len(head), sum: binary.BigEndian.Uint64(sum[:])}
 }
 
-// tailData is what a checkpoint remembers besides the position.
+// tailData is what a checkpoint remembers besides the position. From Born on, a zero field is unknown,
+// and rules out no file.
 type tailData struct {
 	Path string `json:"path"`
 	Len  int    `json:"len"` // of the fingerprint
 	Sum  string `json:"sum"`
 	Born int64  `json:"born,omitempty"` // see birth
-	// Tail covers the bytes before the position. Older checkpoints have none.
+	// Tail covers the bytes before the position.
 	Tail fileio.Checksum `json:"tail,omitzero"`
-	// Read covers all that was read, unless Tail does. Older checkpoints have none.
+	// Read covers all that was read, unless Tail does.
 	Read fileio.Checksum `json:"read,omitzero"`
 	// MTime is the file's time when it was read, and Packed the size of a compressed
-	// file that was read to its end. Older checkpoints have neither.
+	// file that was read to its end.
 	MTime  int64 `json:"mtime,omitempty"`
 	Packed int64 `json:"packed,omitempty"`
-	// Matched says that a file group matched Path then. Older checkpoints lack it.
+	// Matched says that a file group matched Path then.
 	Matched bool `json:"matched,omitempty"`
 	// CSV is csvState.header.
 	CSV []byte `json:"csv,omitempty"`
 }
 
-// tailFile is one file that is followed.
+// tailFile is one file that is followed. The searches also make short-lived ones, to compare a file's content.
+//
+// Offsets refer to the decompressed content. Unless the file was just truncated, sent.at.Pos <= pos <= size,
+// and pos is the start of an event or of a piece of a line that is too long.
 type tailFile struct {
 	id     fileio.FileID
-	path   string
+	path   string // where it was last seen
 	group  *tailGroup
 	f      *os.File     // nil while closed
 	gzip   *gzipContent // nil unless it is decompressed
 	opened *int         // counts the open files of the source
 
-	stream     string // "" until the file has its first byte
-	generation int    // counts the lives of an inode: truncated, used again
+	// The present content. positions.attach and detach begin and end it.
+
+	// stream is "" until the file has its first byte and a turn. Nothing is read without one.
+	stream string
+	// generation counts the contents of an inode: it rises when the file is truncated or the inode reused.
+	generation int
 	print      fingerprint
-	born       int64  // see birth
-	data       []byte // of checkpoints, without the tail
-	window     fileio.ReadWindow
-	before     fileio.Checksum // of what precedes the last batch
-	verify     verification
-	sent       sentState
-	reserved   *storedStream // its stream before its first turn, if that is known
-	suspect    suspicion
+	born       int64 // see birth
+	// data is the part of the checkpoints that seldom changes. remember must follow each change of its fields.
+	data []byte
+	// window has checksums of the bytes before pos. They reveal a rewrite that leaves the file no shorter.
+	window   fileio.ReadWindow
+	before   fileio.Checksum // of what precedes the last batch
+	verify   verification
+	sent     sentState
+	reserved *storedStream // its stream before its first turn, if that is known
+	suspect  suspicion
+
 	firstPath  string // under which its content was written, before any rotation
 	reset      bool   // the operator's position file says where it begins, even if it is a copy
 	restarted  bool   // it was truncated or rewritten in this run
@@ -94,32 +108,39 @@ type tailFile struct {
 	wholeLines bool   // see idleFile
 	head       []byte // its first markMax bytes, once it has as many
 
-	pos     int64 // everything before is emitted
-	scanned int64 // there is no newline in [pos, scanned)
+	// Reading.
+
+	pos int64 // everything before is sent or skipped
+	// scanned is how far the search for the end of the next event has come, so that a long line is not
+	// searched again whenever it grows. Invariant: pos <= scanned.
+	scanned int64
 	size    int64 // as last seen
 	split   bool  // pos is inside a line that was too long
+	// bounds are the positions of channels that are ahead. A batch must end there, for them to skip it whole.
 	bounds  batching.Bounds
-	average int   // bytes a line
+	average int   // bytes a line, which sizes the next read
 	starts  []int // where the lines of the last batch begin, from its first
 
 	container containerlog.Origin // with format = container
 	csv       csvState
 
-	mtime    time.Time
-	looked   time.Time // when size and mtime were last seen
-	grew     time.Time // when it was last seen to grow
-	listed   bool      // it matches; if not, it is read to its end and left
-	unlisted time.Time
-	recheck  time.Time // when to look for its writer again
-	drained  bool      // it has left, and was open until then, so no copy has more
-	dirty    bool      // something may have to be read
-	failing  bool      // the last open or read failed, and that was said
+	// What fileSet and the schedule know of it.
 
-	rank                         int  // place in the order of reading
-	due, inDrained, inUnfinished bool // which lists of tailSchedule have it
+	mtime     time.Time // as last seen; zero makes the next look compare the content
+	looked    time.Time // when size and mtime were last seen
+	grew      time.Time // when it was last seen to grow
+	listed    bool      // it matches; if not, it is read to its end and left
+	unlisted  time.Time // when it stopped matching
+	recheck   time.Time // when to look for its writer again
+	openToEnd bool      // it has left, and was open until then, so no copy has more
+	dirty     bool      // something may have to be read
+	failing   bool      // the last open or read failed, and that was reported
+
+	rank                          int  // place in the order of reading; -1 comes first
+	due, inCaughtUp, inUnfinished bool // which lists of tailSchedule have it
 }
 
-// streamName is the name of what is read: an inode's life.
+// streamName is the name of what is read: one generation of an inode.
 func (f *tailFile) streamName() string {
 	return fmt.Sprintf("%x:%d:%016x.%d", f.id.Dev, f.id.Inode, f.print.sum, f.generation)
 }
@@ -127,8 +148,8 @@ func (f *tailFile) streamName() string {
 // emptyName stands for the stream of a file that has no byte yet.
 func (f *tailFile) emptyName() string { return fmt.Sprintf("%x:%d", f.id.Dev, f.id.Inode) }
 
-// quietSince is when anything was last seen to happen to the file.
-func (f *tailFile) quietSince() time.Time {
+// lastActive is when anything was last seen to happen to the file.
+func (f *tailFile) lastActive() time.Time {
 	if !f.listed && f.unlisted.After(f.grew) {
 		return f.unlisted
 	}
@@ -141,11 +162,11 @@ func parseStream(name string) (id fileio.FileID, generation int, ok bool) {
 	if len(parts) != 3 {
 		return id, 0, false
 	}
-	_, life, ok := strings.Cut(parts[2], ".")
+	_, number, ok := strings.Cut(parts[2], ".")
 	var errs [3]error
 	id.Dev, errs[0] = strconv.ParseUint(parts[0], 16, 64)
 	id.Inode, errs[1] = strconv.ParseUint(parts[1], 10, 64)
-	generation, errs[2] = strconv.Atoi(life)
+	generation, errs[2] = strconv.Atoi(number)
 	return id, generation, ok && errors.Join(errs[:]...) == nil
 }
 
@@ -246,7 +267,7 @@ func (f *tailFile) close() {
 }
 
 // look sees how long the open file is now, and whether it is still the same:
-// rewritten answers true when it was cut or overwritten.
+// rewritten answers true when it was truncated or overwritten.
 func (f *tailFile) look(now time.Time) (rewritten bool, err error) {
 	info, err := f.f.Stat()
 	if err != nil {
@@ -262,6 +283,8 @@ func (f *tailFile) look(now time.Time) (rewritten bool, err error) {
 	} else if f.print.n > 0 {
 		return false, nil // untouched since the last look
 	}
+	// Three signs of a rewrite, cheapest first: the file is shorter, it begins otherwise, or it has other
+	// bytes before the position.
 	if f.size < f.pos || f.size < int64(f.print.n) {
 		return true, nil
 	}
@@ -282,8 +305,8 @@ func (f *tailFile) look(now time.Time) (rewritten bool, err error) {
 }
 
 // outgrown says that what was just read may be of another content: since the
-// last look the file was cut and has grown beyond the position again. Of a file
-// that was only cut, what was read is what it held before.
+// last look the file was truncated and has grown beyond the position again. Of a file
+// that was only truncated, what was read is what it held before.
 // id is the log that was meant, and from is where the read began.
 func (f *tailFile) outgrown(id identity, from int64) bool {
 	info, err := f.f.Stat()
@@ -327,9 +350,9 @@ func ignoreEOF(err error) error {
 
 // next reads the next batch of at most batchSize lines, straight into a slab
 // with its lines marked; nil when there is no whole line. With flush a last
-// line without newline counts too. cut says that a line was longer than
+// line without newline counts too. tooLong says that a line was longer than
 // lineMax, at its first piece.
-func (f *tailFile) next(batchSize int, flush bool) (batch *record.Slab, cut bool, err error) {
+func (f *tailFile) next(batchSize int, flush bool) (batch *record.Slab, tooLong bool, err error) {
 	need := int64(0) // bytes up to the end of the first line, where it is known
 	for {
 		end := int64(f.bounds.Limit(uint64(f.pos), uint64(f.size)))
@@ -337,6 +360,8 @@ func (f *tailFile) next(batchSize int, flush bool) (batch *record.Slab, cut bool
 		if left <= 0 {
 			return nil, false, nil
 		}
+		// The last read found no newline. The search goes on in a small buffer, so that a slab of the line's
+		// size is filled only once.
 		if f.scanned > f.pos && need == 0 {
 			if need, err = f.findNewline(end); err != nil {
 				return nil, false, err
@@ -344,7 +369,7 @@ func (f *tailFile) next(batchSize int, flush bool) (batch *record.Slab, cut bool
 			switch {
 			case need > 0:
 			case f.scanned-f.pos >= int64(batching.LineLimit(f.split)):
-				need, cut = int64(batching.LineLimit(f.split)), true
+				need, tooLong = int64(batching.LineLimit(f.split)), true
 			case end < f.size || flush: // up to a bound, or to the end
 				need = left
 			default:
@@ -359,18 +384,20 @@ func (f *tailFile) next(batchSize int, flush bool) (batch *record.Slab, cut bool
 			return nil, false, err
 		}
 		batch.Advance(n)
-		whole := int64(n) == left && (end < f.size || flush) || cut && int64(n) == need
+		// Bytes without a newline are an event only at a bound, at a flush, or at the size limit. Anywhere
+		// else the writer may still finish the line.
+		whole := int64(n) == left && (end < f.size || flush) || tooLong && int64(n) == need
 		if used := f.markLines(batch, batchSize, whole); used > 0 {
 			// Only what is used is claimed, so the rest of the buffer is free.
 			batch.Advance(used - n)
 			f.advance(batch.Buffer(), batch.Len())
-			cut, f.split = cut && !f.split, cut
-			return batch, cut, nil
+			tooLong, f.split = tooLong && !f.split, tooLong
+			return batch, tooLong, nil
 		}
 		batch.Release()
 		f.scanned = f.pos + int64(n)
 		need = 0
-		if int64(n) < want { // cut while it was read; the next look tells
+		if int64(n) < want { // truncated while it was read; the next look tells
 			f.scanned = f.pos
 			return nil, false, nil
 		}
@@ -429,4 +456,94 @@ func (f *tailFile) findNewline(end int64) (int64, error) {
 		f.scanned += int64(n)
 	}
 	return 0, nil
+}
+
+func (f *tailFile) checkpoint() api.Checkpoint {
+	return api.Checkpoint{Stream: f.stream, Pos: uint64(f.pos), Data: f.checkpointData()}
+}
+
+// ownStream is the stream that f has or has reserved, or nil.
+func (f *tailFile) ownStream() *storedStream {
+	if f.stream != "" {
+		return f.asStored()
+	}
+	return f.reserved
+}
+
+// sentState is a file as of its last checkpoint. The file's own fields may already
+// describe other content when a truncation is noticed.
+type sentState struct {
+	at    api.Checkpoint
+	path  string
+	print fingerprint
+}
+
+// markSent returns the checkpoint of f, which is about to be emitted.
+func (f *tailFile) markSent() api.Checkpoint {
+	f.sent = sentState{f.checkpoint(), f.path, f.print}
+	return f.sent.at
+}
+
+// asStored is the stream of f as the next start would find it.
+func (f *tailFile) asStored() *storedStream {
+	at := []api.Checkpoint{f.sent.at}
+	for _, pos := range f.bounds {
+		if pos > f.sent.at.Pos {
+			at = append(at, api.Checkpoint{Stream: f.stream, Pos: pos})
+		}
+	}
+	s := newStoredStream(f.stream, at)
+	s.left, s.lost = time.Now(), time.Now()
+	if !f.listed {
+		s.lost = f.unlisted
+	}
+	return s
+}
+
+// storedAtPos is the stream of f as if it were stored up to its position.
+func (f *tailFile) storedAtPos() *storedStream {
+	return newStoredStream(f.stream, []api.Checkpoint{f.checkpoint()})
+}
+
+// peek calls do with f open, if it can be opened. It does not count as a use of f.
+func (f *tailFile) peek(do func()) {
+	if f.f == nil {
+		grew := f.grew
+		if f.open() != nil {
+			return
+		}
+		f.grew = grew
+		defer f.close()
+	}
+	do()
+}
+
+// lookAhead is look before the turn of a file without a stream.
+func (f *tailFile) lookAhead() error {
+	if codecOf(f.f, f.path) != nil {
+		return errUnfinished // its content is unknown until then
+	}
+	rewritten, err := f.look(time.Now())
+	if rewritten {
+		f.mtime = time.Time{} // so that its turn notices too
+	}
+	return err
+}
+
+// deleted says whether a file that does not match any more is gone for good, as far
+// as can be told.
+func (f *tailFile) deleted(inodes inodeIndex) bool {
+	if f.f == nil {
+		return inodes.deleted(filepath.Dir(f.path), f.id)
+	}
+	info, err := f.f.Stat()
+	if err != nil {
+		return false
+	}
+	st, ok := info.Sys().(*syscall.Stat_t)
+	return ok && st.Nlink == 0
+}
+
+func (f *tailFile) dirDeleted(inodes inodeIndex) bool {
+	return errors.Is(inodes.read(filepath.Dir(f.path)).err, fs.ErrNotExist)
 }

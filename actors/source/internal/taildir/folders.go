@@ -26,8 +26,8 @@ func splitFolders(dir string, recursive bool, depth int) (fixed string, p *folde
 	if first < 0 || isDir(dir) {
 		return dir, nil
 	}
-	cut := strings.LastIndexByte(dir[:first], '/') + 1
-	p = &folderPattern{elements: strings.Split(literals.Replace(dir[cut:]), "/"), depthMax: depth}
+	slash := strings.LastIndexByte(dir[:first], '/') + 1
+	p = &folderPattern{elements: strings.Split(literals.Replace(dir[slash:]), "/"), depthMax: depth}
 	if recursive {
 		p.elements = append(p.elements, "**")
 	}
@@ -36,7 +36,7 @@ func splitFolders(dir string, recursive bool, depth int) (fixed string, p *folde
 			p.depthMax++
 		}
 	}
-	return path.Clean(dir[:cut]), p
+	return path.Clean(dir[:slash]), p
 }
 
 // literals escapes what else path.Match would interpret.
@@ -72,7 +72,8 @@ func (p *folderPattern) reached(rel string, link bool) []int {
 // enter adds state s, and those after it that an empty ** leads to.
 func (p *folderPattern) enter(states []int, s int) []int {
 	for ; !slices.Contains(states, s); s++ {
-		if states = append(states, s); s == len(p.elements) || p.elements[s] != "**" {
+		states = append(states, s)
+		if s == len(p.elements) || p.elements[s] != "**" {
 			break
 		}
 	}
@@ -106,7 +107,7 @@ func plainName(pattern string) string {
 	return name
 }
 
-// probe stands in for listing a directory that may only be entered: it looks up the names
+// probe replaces listing a directory that may only be entered: it looks up the names
 // that the pattern spells out, as a shell does. If a wildcard needs the listing, the error
 // stays denied.
 func (g *tailGroup) probe(dir string, denied error) (entries []fs.DirEntry, err error) {

@@ -80,7 +80,8 @@ func (g *gzipContent) measure(file *os.File) error {
 		g.packed, g.mtime = info.Size(), info.ModTime()
 		head := make([]byte, fileio.WindowBytes)
 		n, err := g.window.ReadAt(head, 0)
-		if g.head, g.size, g.err = head[:n], 0, err; n > 0 || errors.Is(err, io.EOF) && g.packed > 0 {
+		g.head, g.size, g.err = head[:n], 0, err
+		if n > 0 || errors.Is(err, io.EOF) && g.packed > 0 {
 			g.size, g.err = g.window.Size()
 		}
 		if g.err != nil {
@@ -110,51 +111,6 @@ func (f *tailFile) content() io.ReaderAt {
 		return f.gzip
 	}
 	return f.f
-}
-
-// decompress prepares the open file f for a look, if it is a compressed one.
-func (t *taildir) decompress(ctx context.Context, f *tailFile) error {
-	if t.copies == nil {
-		return nil
-	}
-	if c := codecOf(f.f, f.path); (c != nil) != (f.gzip != nil) || c != nil && c != f.gzip.codec {
-		if f.print.n > 0 { // it was renamed, or its inode holds another file
-			if err := t.restart(ctx, f); err != nil {
-				return err
-			}
-		}
-		if f.gzip = nil; c != nil {
-			f.gzip = newGzipContent(ctx, f, c)
-			t.resumeFinished(f)
-		}
-	}
-	if f.gzip == nil {
-		return nil
-	}
-	err := f.gzip.measure(f.f)
-	if err == nil && f.stream == "" && f.pos > 0 { // skipToEnd knew only the compressed size
-		f.pos, f.scanned = f.gzip.size, f.gzip.size
-	}
-	return err
-}
-
-// resumeFinished takes up the stream of a compressed file that was read to its end and
-// has not changed, so that a start does not decompress all old logs.
-func (t *taildir) resumeFinished(f *tailFile) {
-	info, err := f.f.Stat()
-	if err != nil {
-		return
-	}
-	for _, s := range t.storedOf(f) {
-		if !s.finishedWith(info) {
-			continue
-		}
-		size := int64(s.at[0].Pos)
-		f.gzip.packed, f.gzip.mtime, f.gzip.size = info.Size(), info.ModTime(), size
-		f.size, f.mtime, f.print = size, info.ModTime(), s.print
-		t.attach(f, s, size, size, s.tails[0])
-		return
-	}
 }
 
 // gzipMayHaveMore says, without decompressing it, whether a gzip file may go beyond the position of s.

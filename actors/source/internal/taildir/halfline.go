@@ -48,8 +48,8 @@ func (f idleFile) awaitsWriter() bool {
 }
 
 // awaitsWriter is idleFile.awaitsWriter for f.
-func (t *taildir) awaitsWriter(f *tailFile) (awaits bool) {
-	if t.compat || t.lastRun || f.gzip != nil || f.listed && (f.stream == "" || f.pos >= f.size) {
+func (set *fileSet) awaitsWriter(f *tailFile) (awaits bool) {
+	if set.compat || set.idle.lastRun || f.gzip != nil || f.listed && (f.stream == "" || f.pos >= f.size) {
 		return false
 	}
 	f.peek(func() {
@@ -59,10 +59,10 @@ func (t *taildir) awaitsWriter(f *tailFile) (awaits bool) {
 			rotated:    !f.listed || f.firstPath != f.path,
 			wholeLines: f.wholeLines,
 			// The file's time may be of another machine's clock, and lie ahead of ours.
-			idles: float64(max(time.Since(f.mtime), time.Since(f.grew))) / float64(max(t.idle, 1)),
+			idles: float64(max(time.Since(f.mtime), time.Since(f.grew))) / float64(max(set.idle.timeout, 1)),
 		}
 		if idle.writers == writers.Unknown && f.listed {
-			idle.writers = t.watch.writersOf(f.path)
+			idle.writers = set.watch.writersOf(f.path)
 		}
 		awaits = idle.awaitsWriter()
 	})
@@ -79,8 +79,8 @@ func (f *tailFile) endsInLine() bool {
 	return !bytes.HasSuffix(bytes.TrimRight(end, "\x00"), []byte("\n"))
 }
 
-// isCutCopy reports whether f is a copy that ends inside a line. No writer will finish that one.
-func (f *tailFile) isCutCopy() bool {
+// isPartialCopy reports whether f is a copy that ends inside a line. No writer will finish that one.
+func (f *tailFile) isPartialCopy() bool {
 	if f.gzip != nil || f.copiedSize != f.size || !f.endsInLine() {
 		return false
 	}
@@ -90,7 +90,7 @@ func (f *tailFile) isCutCopy() bool {
 
 // watchWriters follows the writers of the open file f if it is another user's. The kernel
 // answers a probe only to the owner.
-func (t *taildir) watchWriters(f *tailFile) {
+func (set *fileSet) watchWriters(f *tailFile) {
 	info, err := f.f.Stat()
 	if err != nil || !f.listed {
 		return
@@ -99,8 +99,23 @@ func (t *taildir) watchWriters(f *tailFile) {
 		return
 	}
 	if link, err := os.Lstat(f.path); err == nil && !link.Mode().IsRegular() {
-		t.watch.addWriters(f.path) // the directory's events say nothing of a link's target
+		set.watch.addWriters(f.path) // the directory's events say nothing of a link's target
 		return
 	}
-	t.watch.addWriters(filepath.Dir(f.path))
+	set.watch.addWriters(filepath.Dir(f.path))
+}
+
+// lastLineIdle replaces idleTimeout after FlushLines.
+const lastLineIdle = time.Second
+
+// idlePolicy says when a file counts as idle. Its last line is then read even without a newline.
+type idlePolicy struct {
+	timeout time.Duration // never grows
+	lastRun bool          // the source will never run again, so no line may wait for its end
+}
+
+// finish shortens the waits of a source that is about to stop for good.
+func (p *idlePolicy) finish() {
+	p.timeout = min(p.timeout, lastLineIdle)
+	p.lastRun = true
 }

@@ -26,7 +26,8 @@ func (r *textReader) skipHole(f *tailFile) error {
 		}
 	}
 	end, err := zerosEnd(f.content(), f.pos, f.size)
-	if end -= end % unit; err != nil || end <= f.pos {
+	end -= end % unit
+	if err != nil || end <= f.pos {
 		return err
 	}
 	tail, err := fileio.ChecksumBefore(f.content(), end)
@@ -57,7 +58,8 @@ func zerosEnd(r io.ReaderAt, from, to int64) (int64, error) {
 		part := buf[:min(size, to-from)]
 		n, err := r.ReadAt(part, from)
 		rest := len(bytes.TrimLeft(part[:n], "\x00"))
-		if from += int64(n - rest); rest > 0 || err != nil {
+		from += int64(n - rest)
+		if rest > 0 || err != nil {
 			return from, ignoreEOF(err)
 		}
 		if file, ok := r.(*os.File); ok { // a sparse range need not be read

@@ -118,48 +118,48 @@ func (f *tailFile) has(prefix fileio.Checksum) (same bool) {
 }
 
 // isKnown reports whether c, which was rotated from path, is a log that has a stream or needs none.
-func (t *taildir) isKnown(c sample, path string) bool {
+func (cf *copyFinder) isKnown(c sample, path string) bool {
 	same := func(id identity) bool {
 		switch {
 		case !c.is(id):
 			return false
 		case c.Prefix != id.Prefix: // a file that had only the header may have been overwritten
-			return !t.byPath[path].has(id.Prefix)
+			return !cf.files.byPath[path].has(id.Prefix)
 		}
 		// Two followed logs may have the same text.
-		return t.byPath[id.Path] == nil || rotatedBeside(id.Path, path)
+		return cf.files.byPath[id.Path] == nil || rotatedBeside(id.Path, path)
 	}
-	return slices.ContainsFunc(t.rotations.finished, same) || t.backlog.hasIdentity(same)
+	return slices.ContainsFunc(cf.finished.list, same) || cf.backlog.hasIdentity(same)
 }
 
 // isTaken reports whether c is known as another log than that of s.
-func (t *taildir) isTaken(c sample, s *storedStream) bool {
-	return !c.is(t.backlog.get(s.name).identity) && t.isKnown(c, s.path)
+func (cf *copyFinder) isTaken(c sample, s *storedStream) bool {
+	return !c.is(cf.backlog.get(s.name).identity) && cf.isKnown(c, s.path)
 }
 
 // findRotated gives s, whose file has lost its content, the identity of the one file that it was rotated to.
 // If little of s was seen, several may fit: then it is the first one since.
-func (t *taildir) findRotated(ctx context.Context, s *storedStream) {
-	e := t.backlog.get(s.name)
+func (cf *copyFinder) findRotated(ctx context.Context, s *storedStream) {
+	e := cf.backlog.get(s.name)
 	if e.identity.Rotated {
 		return
 	}
 	seen := max(s.mtime, e.identity.MTime)
 	var best identity
 	bestFit := fitsNot
-	for f := range t.copiesOf(s, e.Size > int64(s.at[0].Pos)) {
+	for f := range cf.copiesOf(s, e.Size > int64(s.at[0].Pos)) {
 		// The file at that path has the next log, which may begin alike. Where copies are recognized,
 		// nothing says yet that another stream has that.
-		if f.path == s.path && t.byPath[f.path] != nil && (f.id == s.id || t.copies != nil && e.Size <= int64(s.at[0].Pos)) {
+		if f.path == s.path && cf.files.byPath[f.path] != nil && (f.id == s.id || cf.copies.recognized && e.Size <= int64(s.at[0].Pos)) {
 			continue
 		}
 		c, err := f.sample(ctx)
 		if err != nil {
 			continue
 		}
-		if fit := t.fitOf(ctx, f, c, s, seen); fit > bestFit || fit == bestFit && c.MTime > best.MTime {
+		if fit := cf.fitOf(ctx, f, c, s, seen); fit > bestFit || fit == bestFit && c.MTime > best.MTime {
 			best, bestFit = c.identity, fit
-			best.Followed = t.isTaken(c, s) && t.readsAnyway(f.id, f.path, codecOf(f.f, f.path) != nil)
+			best.Followed = cf.isTaken(c, s) && cf.files.readsAnyway(f.id, f.path, codecOf(f.f, f.path) != nil)
 		}
 		if bestFit == fitsFully {
 			break
@@ -168,7 +168,7 @@ func (t *taildir) findRotated(ctx context.Context, s *storedStream) {
 	if bestFit != fitsNot && ctx.Err() == nil {
 		best.Path = s.path
 		s.prefix = best.Prefix
-		t.backlog.identify(s.name, best)
+		cf.backlog.identify(s.name, best)
 	}
 }
 
@@ -183,8 +183,8 @@ const (
 )
 
 // fitOf compares the open file f, whose sample is c, with s, whose log had the time seen.
-func (t *taildir) fitOf(ctx context.Context, f *tailFile, c sample, s *storedStream, seen int64) fit {
-	id := t.backlog.get(s.name).identity
+func (cf *copyFinder) fitOf(ctx context.Context, f *tailFile, c sample, s *storedStream, seen int64) fit {
+	id := cf.backlog.get(s.name).identity
 	pos := int64(s.at[0].Pos)
 	if c.Prefix == id.Prefix && c.Prefix.Len == prefixMax {
 		return fitsFully
@@ -192,8 +192,8 @@ func (t *taildir) fitOf(ctx context.Context, f *tailFile, c sample, s *storedStr
 	if c.contradicts(id) {
 		return fitsNot
 	}
-	taken := t.isTaken(c, s)
-	if taken && pos < c.end() && !t.readsAnyway(f.id, f.path, codecOf(f.f, f.path) != nil) {
+	taken := cf.isTaken(c, s)
+	if taken && pos < c.end() && !cf.files.readsAnyway(f.id, f.path, codecOf(f.f, f.path) != nil) {
 		return fitsNot
 	}
 	continues := f.continues(ctx, s)

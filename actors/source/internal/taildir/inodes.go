@@ -36,7 +36,8 @@ func (x inodeIndex) find(dir string, inode uint64) (found, bool) {
 // head reads the first bytes of a file of dir, once unless the file has left its path.
 func (x inodeIndex) head(dir string, m found) (h *fileHead, err error) {
 	d := x.read(dir)
-	if h = d.heads[m.id.Inode]; h == nil {
+	h = d.heads[m.id.Inode]
+	if h == nil {
 		h, err = readHead(m)
 		if !vanishedBy(err) { // m may be from an earlier listing
 			d.heads[m.id.Inode] = h

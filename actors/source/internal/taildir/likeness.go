@@ -55,9 +55,9 @@ func readHead(m found) (*fileHead, error) {
 }
 
 // endedBy is when the file of s was last known to have its content, at the latest.
-func (t *taildir) endedBy(s *storedStream) time.Time {
+func (cf *copyFinder) endedBy(s *storedStream) time.Time {
 	if s.lost.IsZero() {
-		return t.started
+		return cf.files.started
 	}
 	return s.lost
 }
@@ -65,16 +65,16 @@ func (t *taildir) endedBy(s *storedStream) time.Time {
 // timesAgree reports whether a file with the content of s, last changed at mtime, may have
 // been made from the file of s: before that lost its content, and not long after it was
 // read unless a new log has taken its name.
-func (t *taildir) timesAgree(s *storedStream, mtime time.Time) bool {
+func (cf *copyFinder) timesAgree(s *storedStream, mtime time.Time) bool {
 	age := mtime.Sub(time.Unix(0, s.mtime))
-	return age > -clockSlack && !mtime.After(t.endedBy(s)) && (age < copyAgeMax || t.byPath[s.path] != nil)
+	return age > -clockSlack && !mtime.After(cf.endedBy(s)) && (age < copyAgeMax || cf.files.byPath[s.path] != nil)
 }
 
 // mayBeCopy reports whether f, which has the content of s, counts as its copy.
-func (t *taildir) mayBeCopy(f *tailFile, s *storedStream) bool {
+func (cf *copyFinder) mayBeCopy(f *tailFile, s *storedStream) bool {
 	// Compressing gives a log a later time. A later plain file is a job's next log, however like the last.
 	packed := f.gzip != nil && int64(s.at[0].Pos) >= fileio.WindowBytes && len(s.tails) > 0
-	return rotatedFrom(f.path, s.path) || packed || t.timesAgree(s, f.mtime)
+	return rotatedFrom(f.path, s.path) || packed || cf.timesAgree(s, f.mtime)
 }
 
 // predates reports whether f was last written before other was created. It is then an earlier log,

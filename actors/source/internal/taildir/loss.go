@@ -3,10 +3,11 @@ package taildir
 import (
 	"context"
 	"fmt"
-	"path/filepath"
-	"slices"
+	"log/slog"
 	"sync"
 	"time"
+
+	"github.com/sluicehq/sluice/actors/source/api"
 )
 
 const (
@@ -17,125 +18,76 @@ const (
 	stopSearchMax = time.Second
 )
 
-// losses is what the source has to report beyond its counter.
+// losses reports lines that the source has seen and cannot deliver: in the log, in health and in its counter.
 type losses struct {
-	reportEnd time.Time
+	log      *slog.Logger
+	counters *api.Counters
+	problems *api.Problems
+	backlog  *backlog
 
-	mu sync.Mutex
-	// The lines whose file was gone when Run ended: those that no channel has taken, and with those that were not settled.
-	untaken, unsettled int64
+	reportEnd time.Time // until when the last loss is a problem
+
+	mu sync.Mutex // of the following, which LostLines reads from another goroutine
+	// The lines whose file was gone when Run ended: those that no channel has taken, and those that none
+	// has acknowledged. Invariant: untaken <= unacked.
+	untaken, unacked int64
 }
 
-// reportLoss ends s, and reports what it was seen to have beyond reached.
-func (t *taildir) reportLoss(s *storedStream, reached int64) {
-	e := t.backlog.get(s.name)
-	t.backlog.end(s.name)
+// report ends s, and reports what it was seen to have beyond reached.
+func (l *losses) report(s *storedStream, reached int64) {
+	e := l.backlog.get(s.name)
+	l.backlog.end(s.name)
 	reached = max(reached, e.identity.Prefix.From)
 	lines := e.linesAfter(reached)
 	if lines == 0 {
 		return
 	}
 	const next = "keep rotated logs longer, beside the log, and readable for the agent"
-	t.losses.reportEnd = time.Now().Add(lossReportTime)
-	t.Report(problemLoss, fmt.Errorf("%d unread bytes of %s (about %d lines) are lost: it was deleted or truncated, and no readable copy was found; %s",
+	l.reportEnd = time.Now().Add(lossReportTime)
+	l.problems.Report(problemLoss, fmt.Errorf("%d unread bytes of %s (about %d lines) are lost: it was deleted or truncated, and no readable copy was found; %s",
 		e.Size-reached, s.path, lines, next))
-	t.log.Error("unread lines are lost: the log was deleted or truncated, and no readable copy was found; "+next,
+	l.log.Error("unread lines are lost: the log was deleted or truncated, and no readable copy was found; "+next,
 		"file", s.path, "from", reached, "bytes", e.Size-reached, "lines", lines)
-	t.counters.Lost.Add(lines)
+	l.counters.Lost.Add(lines)
 }
 
 // reportArchive reports a rotated tar archive that cannot be read. Nothing tells how many of its lines are new.
-func (t *taildir) reportArchive(path string) {
+func (l *losses) reportArchive(path string) {
 	const next = "it must hold one file and be readable for the agent; unpack it, and let filegroups match the logs that are missing"
-	t.losses.reportEnd = time.Now().Add(lossReportTime)
-	t.Report(problemLoss, fmt.Errorf("cannot read tar archive %s, which may have undelivered lines: %s", path, next))
-	t.log.Error("cannot read tar archive, which may have undelivered lines: "+next, "file", path)
+	l.reportEnd = time.Now().Add(lossReportTime)
+	l.problems.Report(problemLoss, fmt.Errorf("cannot read tar archive %s, which may have undelivered lines: %s", path, next))
+	l.log.Error("cannot read tar archive, which may have undelivered lines: "+next, "file", path)
 }
 
-// warnOfVanished names the logs that the last run was following and had read to their end, and that
-// no file continues. Nothing tells whether they got more lines, so none count as lost.
-func (t *taildir) warnOfVanished() {
-	for _, s := range t.stored.byName {
-		e := t.backlog.get(s.name)
-		if !t.wasFollowed(s) || e.Size > e.Settled || e.identity.Rotated || t.groupOfStream(s) == nil || t.awaitsTurn(s) {
-			continue
-		}
-		resumes := false
-		f := t.byPath[s.path]
-		if f != nil {
-			f.peek(func() { resumes = s.isIn(f) })
-		}
-		if !resumes {
-			t.log.Warn("log was deleted, truncated or moved while the source was down, and no readable copy was found; any lines that it got meanwhile are not delivered",
-				"file", s.path, "read", e.Settled)
-		}
+func (l *losses) expireReport() {
+	if time.Now().After(l.reportEnd) {
+		l.problems.Report(problemLoss, nil)
 	}
 }
 
-// wasFollowed reports whether s was the latest stream of a matching file when the position file was last written.
-func (t *taildir) wasFollowed(s *storedStream) bool {
-	isLater := func(other *storedStream) bool { return other != s && other.mtime >= s.mtime }
-	isEntry := func(p position) bool { return p.Path == s.path && p.Pos > 0 }
-	return s.matched && slices.ContainsFunc(t.listed[s.id.Inode], isEntry) && !slices.ContainsFunc(t.stored.byInode[s.id.Inode], isLater)
-}
-
-func (t *taildir) expireLossReport() {
-	if time.Now().After(t.losses.reportEnd) {
-		t.Report(problemLoss, nil)
-	}
-}
-
-// closeBacklog saves the backlog as Run ends, and notes the part that the next start will not find.
-func (t *taildir) closeBacklog() {
-	t.Report(problemLoss, nil) // a problem that outlasts Run would mark the source as failed
-	if !t.backlogWriter.loaded {
-		return
-	}
-	t.syncBacklog()
-	clear(t.inodes)
-	t.losses.mu.Lock()
-	defer t.losses.mu.Unlock()
+// countAtStop counts the unacknowledged lines of the streams that the next start will not find.
+func (l *losses) countAtStop(findable func(context.Context, *storedStream) bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	ctx, cancel := context.WithTimeout(context.Background(), stopSearchMax)
 	defer cancel()
-	for _, e := range t.backlog.unsettled() {
-		if s := e.asStored(); ctx.Err() == nil && !t.outlastsStop(ctx, s) {
-			taken := max(e.Settled, e.taken)
-			t.losses.untaken += e.linesAfter(taken)
-			t.losses.unsettled += e.linesAfter(e.Settled)
-			t.log.Warn("stopping with undelivered lines of a log that was deleted or truncated; they cannot be read again",
-				"file", s.path, "unreadBytes", e.Size-taken, "bytesInChannels", taken-e.Settled)
+	for _, e := range l.backlog.unacked() {
+		if s := e.asStored(); ctx.Err() == nil && !findable(ctx, s) {
+			taken := max(e.Acked, e.taken)
+			l.untaken += e.linesAfter(taken)
+			l.unacked += e.linesAfter(e.Acked)
+			l.log.Warn("stopping with undelivered lines of a log that was deleted or truncated; they cannot be read again",
+				"file", s.path, "unreadBytes", e.Size-taken, "bytesInChannels", taken-e.Acked)
 		}
 	}
 }
 
-// outlastsStop reports whether the next start can probably find the content of s.
-func (t *taildir) outlastsStop(ctx context.Context, s *storedStream) (found bool) {
-	if f := t.files[s.id]; f != nil && f.listed {
-		f.peek(func() {
-			found = (s.isIn(f) || f.gzip != nil) && !f.deleted(t.inodes)
-		})
-	} else if m, ok := t.inodes.find(filepath.Dir(s.path), s.id.Inode); ok {
-		found = s.isAt(m)
+// lines adds the count at the stop to the counter. Without delivered, what the channels had only taken is lost too.
+func (l *losses) lines(delivered bool) int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if delivered {
+		return l.counters.Lost.Load() + l.untaken
 	}
-	if found {
-		return true
-	}
-	id := t.backlog.get(s.name).identity
-	for f := range t.copiesOf(s, true) {
-		if c, err := f.sample(ctx); err != nil || !c.contradicts(id) {
-			return true
-		}
-	}
-	return false
-}
-
-// LostLines estimates the lines that the source has lost, and those that the end of Run loses.
-// drained says that all it emitted has been settled since.
-func (t *taildir) LostLines(drained bool) int64 {
-	t.losses.mu.Lock()
-	defer t.losses.mu.Unlock()
-	if drained {
-		return t.counters.Lost.Load() + t.losses.untaken
-	}
-	return t.counters.Lost.Load() + t.losses.unsettled
+	return l.counters.Lost.Load() + l.unacked
 }

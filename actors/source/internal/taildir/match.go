@@ -82,8 +82,8 @@ func newTailGroup(settings topologies.Settings, name string, env api.Env) (*tail
 		pattern = cwd + "/" + pattern
 	}
 	// Only the last element is a pattern; a slash inside it is none.
-	cut := strings.LastIndexByte(pattern, '/')
-	match, err := interceptor.CompileJava(pattern[cut+1:])
+	slash := strings.LastIndexByte(pattern, '/')
+	match, err := interceptor.CompileJava(pattern[slash+1:])
 	if err != nil {
 		settings.Fail(property, "invalid file name pattern: "+err.Error())
 		return nil, settings.Err()
@@ -99,9 +99,10 @@ func newTailGroup(settings topologies.Settings, name string, env api.Env) (*tail
 		counters:  env.Counters,
 		problems:  new(api.Problems),
 	}
-	g.dir, g.folders = splitFolders(filepath.Clean(pattern[:cut+1]), g.recursive, settings.Int("maxDirectoryDepth"))
-	if g.fileName = plainName(pattern[cut+1:]); g.folders == nil && strings.Contains(pattern[:cut+1], "./") {
-		g.spelled = "/" + strings.Join(strings.FieldsFunc(pattern[:cut], func(r rune) bool { return r == '/' }), "/")
+	g.dir, g.folders = splitFolders(filepath.Clean(pattern[:slash+1]), g.recursive, settings.Int("maxDirectoryDepth"))
+	g.fileName = plainName(pattern[slash+1:])
+	if g.folders == nil && strings.Contains(pattern[:slash+1], "./") {
+		g.spelled = "/" + strings.Join(strings.FieldsFunc(pattern[:slash], func(r rune) bool { return r == '/' }), "/")
 	}
 	if strings.ContainsAny(g.dir, "*?") {
 		g.log.Info("a directory has this very name, so * and ? are not wildcards", "directory", g.dir, "group", name)
@@ -158,7 +159,8 @@ func (g *tailGroup) listDir(all []found, dir string, cached bool) ([]found, erro
 		all = append(all, found{path: e.path, id: id, size: info.Size(), mtime: info.ModTime(), link: e.link, group: g})
 	}
 	for _, sub := range l.dirs {
-		if all, err = g.listDir(all, sub, cached); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		all, err = g.listDir(all, sub, cached)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			g.unread(sub, err) // the others are read all the same
 		} else {
 			g.readable(sub) // it can be read, or has vanished
@@ -239,4 +241,62 @@ func (g *tailGroup) matches(name string) bool {
 // directories are all directories that were read.
 func (g *tailGroup) directories() []string {
 	return slices.Collect(maps.Keys(g.listings))
+}
+
+// fileGroups are the source's file groups, at least one, in the order of the setting. Where several
+// hold a directory, the first counts.
+type fileGroups []*tailGroup
+
+// newFileGroups also returns the patterns as the user wrote them.
+func newFileGroups(settings topologies.Settings, env api.Env, problems *api.Problems) (groups fileGroups, patterns []string, err error) {
+	names := slices.DeleteFunc(settings.List("filegroups"), func(name string) bool { return settings.String("filegroups."+name) == "" })
+	if len(names) == 0 {
+		settings.Fail("filegroups", "no file group has a path: set filegroups.<name>")
+		return nil, nil, settings.Err()
+	}
+	for _, name := range names {
+		g, err := newTailGroup(settings, name, env)
+		if err != nil {
+			return nil, nil, err
+		}
+		g.problems = problems
+		groups = append(groups, g)
+		patterns = append(patterns, settings.String("filegroups."+name))
+	}
+	return groups, patterns, nil
+}
+
+// matches reports whether a file group names path.
+func (gs fileGroups) matches(path string) bool {
+	dir, name := filepath.Dir(path), filepath.Base(path)
+	return slices.ContainsFunc(gs, func(g *tailGroup) bool { return g.holds(dir) && g.matches(name) })
+}
+
+func (gs fileGroups) ofDir(dir string) *tailGroup {
+	if i := slices.IndexFunc(gs, func(g *tailGroup) bool { return g.holds(dir) }); i >= 0 {
+		return gs[i]
+	}
+	return nil
+}
+
+// ofStream is the group under which the rotated files of s are read. It is nil once the
+// configuration no longer names the file: then none of it may be delivered.
+func (gs fileGroups) ofStream(s *storedStream) *tailGroup {
+	if s.matched && !gs.matches(s.path) {
+		return nil
+	}
+	return gs.ofDir(filepath.Dir(s.path))
+}
+
+// logDirs has the directories that may hold logs, with their times as last listed.
+func (gs fileGroups) logDirs() map[string]time.Time {
+	dirs := map[string]time.Time{}
+	for _, g := range gs {
+		for dir, l := range g.listings {
+			if g.holds(dir) {
+				dirs[dir] = later(dirs[dir], l.mtime)
+			}
+		}
+	}
+	return dirs
 }

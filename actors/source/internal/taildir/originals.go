@@ -8,16 +8,16 @@ import (
 )
 
 // rotatedFiles lists the files that are named like a rotated log and changed since a time, oldest first.
-func (t *taildir) rotatedFiles(since time.Time) (files []found) {
-	for dir, mtime := range t.logDirs() {
+func (r *rotations) rotatedFiles(since time.Time) (files []found) {
+	for dir, mtime := range r.groups.logDirs() {
 		if mtime.Before(since) {
 			continue
 		}
-		t.inodes.refresh(dir)
-		for _, m := range changedSince(t.inodes.siblings(dir).byTime, since) {
+		r.files.inodes.refresh(dir)
+		for _, m := range changedSince(r.files.inodes.siblings(dir).byTime, since) {
 			packed := packedSuffix.MatchString(m.path)
-			followed := !packed && t.files[m.id] != nil // perhaps still under its old name
-			if !followed && t.originalOf(m.path) != "" && !t.readsAnyway(m.id, m.path, packed) {
+			followed := !packed && r.files.byID[m.id] != nil // perhaps still under its old name
+			if !followed && r.originalOf(m.path) != "" && !r.files.readsAnyway(m.id, m.path, packed) {
 				files = append(files, m)
 			}
 		}
@@ -27,11 +27,11 @@ func (t *taildir) rotatedFiles(since time.Time) (files []found) {
 }
 
 // archivedFiles lists the rotated logs one directory below their log, as with logrotate's olddir.
-func (t *taildir) archivedFiles() (files []found) {
-	for dir := range t.logDirs() {
-		for _, archive := range t.inodes.archives(dir, t.rotations.checked.Add(-clockSlack)) {
-			for _, m := range t.inodes.siblings(archive).byTime {
-				if t.originalAbove(m.path) != "" {
+func (r *rotations) archivedFiles() (files []found) {
+	for dir := range r.groups.logDirs() {
+		for _, archive := range r.files.inodes.archives(dir, r.checked.Add(-clockSlack)) {
+			for _, m := range r.files.inodes.siblings(archive).byTime {
+				if r.originalAbove(m.path) != "" {
 					files = append(files, m)
 				}
 			}
@@ -40,44 +40,31 @@ func (t *taildir) archivedFiles() (files []found) {
 	return files
 }
 
-// logDirs has the directories that may hold logs, with their times as last listed.
-func (t *taildir) logDirs() map[string]time.Time {
-	dirs := map[string]time.Time{}
-	for _, g := range t.groups {
-		for dir, l := range g.listings {
-			if g.holds(dir) {
-				dirs[dir] = later(dirs[dir], l.mtime)
-			}
-		}
-	}
-	return dirs
-}
-
 // originalOf is the path under which a file group matched a rotated file, or "".
-func (t *taildir) originalOf(path string) string {
-	if indexedName(path) != "" && t.matches(unpacked(path)) { // it is a log of its own
+func (r *rotations) originalOf(path string) string {
+	if indexedName(path) != "" && r.groups.matches(unpacked(path)) { // it is a log of its own
 		if unpacked(path) == path {
 			return ""
 		}
 		return unpacked(path)
 	}
 	dir := filepath.Dir(path)
-	if original := t.knownOriginal(path, dir); original != "" {
+	if original := r.knownOriginal(path, dir); original != "" {
 		return original
 	}
 	for _, original := range []string{filepath.Join(dir, originalName(path)), unpacked(path)} {
-		if original != path && t.matches(original) {
+		if original != path && r.groups.matches(original) {
 			return original
 		}
 	}
-	return t.originalAbove(path)
+	return r.originalAbove(path)
 }
 
 // originalAbove is originalOf for a file that lies one directory below a log.
-func (t *taildir) originalAbove(path string) string {
+func (r *rotations) originalAbove(path string) string {
 	dir := filepath.Dir(path)
-	original := t.knownOriginal(path, filepath.Dir(dir))
-	if original == "" || t.groupOf(dir) != nil {
+	original := r.knownOriginal(path, filepath.Dir(dir))
+	if original == "" || r.groups.ofDir(dir) != nil {
 		return ""
 	}
 	if _, err := os.Lstat(filepath.Join(dir, filepath.Base(original))); err == nil {
@@ -87,13 +74,13 @@ func (t *taildir) originalAbove(path string) string {
 }
 
 // knownOriginal is the log of dir that path was rotated from, or "". One that exists comes first.
-func (t *taildir) knownOriginal(path, dir string) (absent string) {
+func (r *rotations) knownOriginal(path, dir string) (absent string) {
 	for _, name := range originalNames(path) {
 		original := filepath.Join(dir, name)
-		if t.byPath[original] != nil {
+		if r.files.byPath[original] != nil {
 			return original
 		}
-		if absent == "" && t.rotations.formerLogs[original] && t.matches(original) {
+		if absent == "" && r.files.formerLogs[original] && r.groups.matches(original) {
 			absent = original
 		}
 	}
@@ -102,22 +89,12 @@ func (t *taildir) knownOriginal(path, dir string) (absent string) {
 
 // isOfLog reports whether a running source has more than the name of m to say that it was rotated
 // from original. The JVM writes gc.log.0 and never gc.log, and an operator may put an archive back.
-func (t *taildir) isOfLog(m found, original string) bool {
-	r := &t.rotations
+func (r *rotations) isOfLog(m found, original string) bool {
 	switch {
-	case t.byPath[original] != nil:
+	case r.files.byPath[original] != nil:
 		return true
 	case unpacked(m.path) == original:
 		return r.blocked.After(r.checked) // else the source would have seen it uncompressed
 	}
-	return r.formerLogs[original]
-}
-
-// noteFormerLog remembers that path was a log. It may be absent until its writer reopens it.
-func (t *taildir) noteFormerLog(path string) {
-	r := &t.rotations
-	if r.formerLogs == nil || len(r.formerLogs) > awayMax+len(t.files)+len(t.stored.byName) {
-		r.formerLogs = map[string]bool{}
-	}
-	r.formerLogs[path] = true
+	return r.files.formerLogs[original]
 }

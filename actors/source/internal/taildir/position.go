@@ -76,10 +76,10 @@ func appendPositions(text []byte, all []position) []byte {
 	return append(text, ']')
 }
 
-// positionBook knows how far each file is settled and keeps the position file
+// positionWriter knows how far each file is acknowledged and keeps the position file
 // up to date. Run's goroutine says what is read, Settled what is safe, and a
 // goroutine of its own writes.
-type positionBook struct {
+type positionWriter struct {
 	path        string
 	receiptPath string
 	interval    time.Duration
@@ -93,164 +93,164 @@ type positionBook struct {
 	failing bool
 
 	mu      sync.Mutex
-	files   map[string]*bookEntry // by stream
-	opened  bool                  // every file has its entry; before, writing would drop positions
-	version uint64                // counts the entries forgotten
-	written uint64                // the version that was last written, or could not be
-	emitted int                   // batches
-	settled int
-	stopped bool
-	changed chan struct{}
+	files   map[string]*writerEntry // by stream
+	opened  bool                    // every file has its entry; before, writing would drop positions
+	version uint64                  // counts the entries forgotten
+	written uint64                  // the version that was last written, or could not be
+	// Batches that Emit has taken, and those acknowledged. After a stop the last acknowledgement writes the file.
+	emitted, acked int
+	stopped        bool
+	changed        chan struct{}
 }
 
-type bookEntry struct {
+type writerEntry struct {
 	position
 	listed bool // its file matches now
 }
 
-func newPositionBook(path string, interval time.Duration, wrote *fileio.OwnWrites, log *slog.Logger) *positionBook {
-	return &positionBook{
+func newPositionWriter(path string, interval time.Duration, wrote *fileio.OwnWrites, log *slog.Logger) *positionWriter {
+	return &positionWriter{
 		path:     path,
 		interval: max(interval, time.Second),
 		wrote:    wrote,
 		log:      log,
-		files:    map[string]*bookEntry{},
+		files:    map[string]*writerEntry{},
 		changed:  make(chan struct{}, 1),
 	}
 }
 
 // set notes a file's place and whether it belongs into the position file. The
-// settled position stays when the stream is known.
-func (b *positionBook) set(stream string, p position, listed bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	e := b.files[stream]
+// acknowledged position stays when the stream is known.
+func (w *positionWriter) set(stream string, p position, listed bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	e := w.files[stream]
 	if e == nil {
-		e = &bookEntry{position: p}
-		b.files[stream] = e
+		e = &writerEntry{position: p}
+		w.files[stream] = e
 	}
 	e.Inode, e.Path, e.listed = p.Inode, p.Path, listed
-	b.notify()
+	w.notify()
 }
 
 // forget drops an entry and returns the first version without it.
-func (b *positionBook) forget(stream string) (version uint64) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	delete(b.files, stream)
-	b.version++
-	b.notify()
-	return b.version
+func (w *positionWriter) forget(stream string) (version uint64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	delete(w.files, stream)
+	w.version++
+	w.notify()
+	return w.version
 }
 
 // reached says whether writing has come as far as version.
-func (b *positionBook) reached(version uint64) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.written >= version
+func (w *positionWriter) reached(version uint64) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.written >= version
 }
 
 // open allows the file to be written.
-func (b *positionBook) open() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.opened = true
-	b.notify()
+func (w *positionWriter) open() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.opened = true
+	w.notify()
 }
 
 // taking says that a batch is about to be emitted.
-func (b *positionBook) taking() {
-	b.mu.Lock()
-	b.emitted++
-	b.mu.Unlock()
+func (w *positionWriter) taking() {
+	w.mu.Lock()
+	w.emitted++
+	w.mu.Unlock()
 }
 
 // refused takes taking back.
-func (b *positionBook) refused() {
-	b.mu.Lock()
-	b.emitted--
-	b.mu.Unlock()
+func (w *positionWriter) refused() {
+	w.mu.Lock()
+	w.emitted--
+	w.mu.Unlock()
 }
 
-// settle notes that everything of the stream before at is safe. After the end
-// of Run it writes by itself, once nothing is on its way any more.
-func (b *positionBook) settle(at api.Checkpoint) {
-	b.mu.Lock()
-	b.settled++
-	if e := b.files[at.Stream]; e != nil && !at.Gone {
+// ack notes that everything of the stream before at is safe. After the end
+// of Run it writes by itself, once nothing is in flight any more.
+func (w *positionWriter) ack(at api.Checkpoint) {
+	w.mu.Lock()
+	w.acked++
+	if e := w.files[at.Stream]; e != nil && !at.Gone {
 		e.Pos = int64(at.Pos)
 	}
-	last := b.stopped && b.settled >= b.emitted
-	b.notify()
-	b.mu.Unlock()
-	if last && !b.deleted() { // a script may not wait for the end of the stop
-		b.write()
+	last := w.stopped && w.acked >= w.emitted
+	w.notify()
+	w.mu.Unlock()
+	if last && !w.deleted() { // a script may not wait for the end of the stop
+		w.write()
 	}
 }
 
 // notify wakes the writer. The caller holds mu.
-func (b *positionBook) notify() { task.Notify(b.changed) }
+func (w *positionWriter) notify() { task.Notify(w.changed) }
 
 // run writes the file when something has changed, but not more often than the
 // interval says, until stop is closed.
-func (b *positionBook) run(stop <-chan struct{}) {
-	check := time.NewTicker(b.interval)
+func (w *positionWriter) run(stop <-chan struct{}) {
+	check := time.NewTicker(w.interval)
 	defer check.Stop()
 	for {
 		select {
 		case <-stop:
-			b.mu.Lock()
-			b.stopped = true
-			b.mu.Unlock()
-			b.write()
+			w.mu.Lock()
+			w.stopped = true
+			w.mu.Unlock()
+			w.write()
 			return
-		case <-b.changed:
+		case <-w.changed:
 		case <-check.C:
-			if !b.deleted() {
+			if !w.deleted() {
 				continue
 			}
 		}
 		begun := time.Now()
-		if !b.write() {
+		if !w.write() {
 			continue
 		}
-		task.WaitAtMost(stop, max(b.interval, fileio.RestAfter(time.Since(begun))))
+		task.WaitAtMost(stop, max(w.interval, fileio.RestAfter(time.Since(begun))))
 	}
 }
 
-// write writes the file if it would change. It is false until the book is opened.
-func (b *positionBook) write() bool {
-	b.writing.Lock()
-	defer b.writing.Unlock()
-	b.mu.Lock()
-	if !b.opened {
-		b.mu.Unlock()
+// write writes the file if it would change. It is false until open is called.
+func (w *positionWriter) write() bool {
+	w.writing.Lock()
+	defer w.writing.Unlock()
+	w.mu.Lock()
+	if !w.opened {
+		w.mu.Unlock()
 		return false
 	}
-	version := b.version
-	all := make([]position, 0, len(b.files))
-	for _, e := range b.files {
+	version := w.version
+	all := make([]position, 0, len(w.files))
+	for _, e := range w.files {
 		if e.listed {
 			all = append(all, e.position)
 		}
 	}
-	b.mu.Unlock()
+	w.mu.Unlock()
 	for i := range all {
-		all[i].Path = asFlumeSpells(all[i].Path, b.groups)
+		all[i].Path = asFlumeSpells(all[i].Path, w.groups)
 	}
 	slices.SortFunc(all, func(x, y position) int { return strings.Compare(x.Path, y.Path) })
-	b.replace(appendPositions(nil, all))
-	b.mu.Lock()
-	b.written = version
-	b.mu.Unlock()
+	w.replace(appendPositions(nil, all))
+	w.mu.Lock()
+	w.written = version
+	w.mu.Unlock()
 	return true
 }
 
 // deleted reports whether the file was deleted or emptied since it was last written.
-func (b *positionBook) deleted() bool {
-	b.writing.Lock()
-	defer b.writing.Unlock()
-	return b.text != nil && missingOrEmpty(b.path)
+func (w *positionWriter) deleted() bool {
+	w.writing.Lock()
+	defer w.writing.Unlock()
+	return w.text != nil && missingOrEmpty(w.path)
 }
 
 func missingOrEmpty(path string) bool {
@@ -258,34 +258,34 @@ func missingOrEmpty(path string) bool {
 	return errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0
 }
 
-func (b *positionBook) replace(text []byte) {
-	if b.text != nil && missingOrEmpty(b.path) {
-		b.log.Warn("position file was deleted or emptied while the source ran; writing it again; to read logs again, stop the agent first", "file", b.path)
-		b.text = nil
-		b.saveReceipt("") // in case it cannot be written
+func (w *positionWriter) replace(text []byte) {
+	if w.text != nil && missingOrEmpty(w.path) {
+		w.log.Warn("position file was deleted or emptied while the source ran; writing it again; to read logs again, stop the agent first", "file", w.path)
+		w.text = nil
+		w.saveReceipt("") // in case it cannot be written
 	}
-	if bytes.Equal(text, b.text) {
+	if bytes.Equal(text, w.text) {
 		return
 	}
-	err := b.wrote.Write(b.path, text)
+	err := w.wrote.Write(w.path, text)
 	switch {
 	case err == nil:
-		b.text, b.failing = text, false
-		b.saveReceipt(b.wrote.Newest())
-	case !b.failing:
-		b.failing = true
-		b.log.Error("cannot write position file; sluice's checkpoints are not affected, but Flume could not resume from it", "err", err)
+		w.text, w.failing = text, false
+		w.saveReceipt(w.wrote.Newest())
+	case !w.failing:
+		w.failing = true
+		w.log.Error("cannot write position file; sluice's checkpoints are not affected, but Flume could not resume from it", "err", err)
 	}
 }
 
 // saveReceipt notes the hash of the text that was written, or "" for a file that is missing.
-func (b *positionBook) saveReceipt(hash string) {
-	b.receipt.Hash = hash
-	b.receipt.Written = hash != ""
-	b.receipt.Ignored = false
-	b.receipt.Dir = markDir(filepath.Dir(b.path))
-	if err := saveStateUnsynced(b.receiptPath, b.receipt); err != nil {
-		b.log.Debug("cannot note that the position file was written", "err", err)
+func (w *positionWriter) saveReceipt(hash string) {
+	w.receipt.Hash = hash
+	w.receipt.Written = hash != ""
+	w.receipt.Ignored = false
+	w.receipt.Dir = markDir(filepath.Dir(w.path))
+	if err := saveStateUnsynced(w.receiptPath, w.receipt); err != nil {
+		w.log.Debug("cannot note that the position file was written", "err", err)
 	}
 }
 

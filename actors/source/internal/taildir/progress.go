@@ -3,6 +3,7 @@ package taildir
 import (
 	"maps"
 	"sync"
+	"time"
 
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
@@ -11,6 +12,12 @@ import (
 // progress is a copy of how far the files are read, for other goroutines. Each listing
 // renews it, and listings go on while the channel is full.
 type progress struct {
+	// These belong to the goroutine of Run.
+	groups    fileGroups
+	positions *positions
+	// recovering is the rotated copy that is being read, or nil. No listing has it.
+	recovering *tailFile
+
 	mu          sync.Mutex
 	files       map[*tailFile]followed // the keys are only compared
 	taken       map[string]int64       // by stream: the end of the last batch that Emit has taken
@@ -23,9 +30,8 @@ type followed struct {
 	start            int64  // what lies before was read in an earlier run, or is skipped
 }
 
-// Files implements api.FileLister.
-func (t *taildir) Files(limit int) api.FileList {
-	p := &t.progress
+// list describes at most limit files.
+func (p *progress) list(limit int) api.FileList {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	tally := fileio.Tally{Limit: limit}
@@ -50,32 +56,31 @@ func (p *progress) took(at api.Checkpoint) {
 }
 
 // noteListing replaces the progress of all files. matched is what the listing has found.
-func (t *taildir) noteListing(matched []found) {
-	files := make(map[*tailFile]followed, len(t.order))
+func (p *progress) noteListing(matched []found, byID map[fileio.FileID]*tailFile, order []*tailFile) {
+	files := make(map[*tailFile]followed, len(order))
 	matches := map[*tailGroup]bool{}
 	for _, m := range matched {
 		matches[m.group] = true
-		if f := t.files[m.id]; f != nil {
-			files[f] = t.progressOf(f, api.FileProgress{SizeBytes: m.size, Modified: m.mtime})
+		if f := byID[m.id]; f != nil {
+			files[f] = p.describe(f, api.FileProgress{SizeBytes: m.size, Modified: m.mtime})
 		}
 	}
 	var emptyGroups []string
-	for _, g := range t.groups {
+	for _, g := range p.groups {
 		if !matches[g] {
 			emptyGroups = append(emptyGroups, g.name)
 		}
 	}
-	streams := make(map[string]bool, len(t.order))
-	for _, f := range t.order {
+	streams := make(map[string]bool, len(order))
+	for _, f := range order {
 		streams[f.stream] = true
 		if !f.listed {
-			files[f] = t.progressOf(f, f.statUnlisted())
+			files[f] = p.describe(f, f.statUnlisted())
 		}
 	}
-	p := &t.progress
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if f := t.recovering; f != nil {
+	if f := p.recovering; f != nil {
 		files[f] = p.files[f]
 		streams[f.stream] = true
 	}
@@ -84,12 +89,11 @@ func (t *taildir) noteListing(matched []found) {
 }
 
 // showRecovering lists f as the rotated copy that is being read; nil ends that.
-func (t *taildir) showRecovering(f *tailFile) {
-	p := &t.progress
+func (p *progress) showRecovering(f *tailFile) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	delete(p.files, t.recovering)
-	t.recovering = f
+	delete(p.files, p.recovering)
+	p.recovering = f
 	if f != nil {
 		p.files[f] = followed{api.FileProgress{Path: f.path, SizeBytes: f.size, Modified: f.mtime, Note: "rotated"}, f.stream, f.pos}
 	}
@@ -106,38 +110,37 @@ func (f *tailFile) statUnlisted() api.FileProgress {
 }
 
 // noteTurn renews the progress of a file that has had its turn.
-func (t *taildir) noteTurn(f *tailFile) {
-	p := &t.progress
+func (p *progress) noteTurn(f *tailFile, lastListed time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.files == nil {
 		return
 	}
 	seen := p.files[f].FileProgress
-	if f.looked.After(t.lastLook) {
+	if f.looked.After(lastListed) {
 		seen = api.FileProgress{SizeBytes: f.size, Modified: f.mtime}
 	}
-	p.files[f] = t.progressOf(f, seen)
+	p.files[f] = p.describe(f, seen)
 }
 
-// progressOf describes f, of which seen has the size and the time.
-func (t *taildir) progressOf(f *tailFile, seen api.FileProgress) followed {
-	p := followed{stream: f.stream, start: f.holeEnd}
-	p.FileProgress = api.FileProgress{Path: f.path, SizeBytes: seen.SizeBytes, Modified: seen.Modified}
+// describe describes f, of which seen has the size and the time.
+func (p *progress) describe(f *tailFile, seen api.FileProgress) followed {
+	state := followed{stream: f.stream, start: f.holeEnd}
+	state.FileProgress = api.FileProgress{Path: f.path, SizeBytes: seen.SizeBytes, Modified: seen.Modified}
 	if f.gzip != nil && f.gzip.size > 0 {
-		p.SizeBytes = f.gzip.size
+		state.SizeBytes = f.gzip.size
 	}
 	switch {
 	case f.stream == "":
-		p.start = t.expectedPos(f)
-	case p.SizeBytes < f.pos: // truncated: its next turn begins a new stream
-		p.stream, p.start = "", 0
+		state.start = p.positions.expectedPos(f)
+	case state.SizeBytes < f.pos: // truncated: its next turn begins a new stream
+		state.stream, state.start = "", 0
 	}
 	switch {
 	case f.failing:
-		p.Note = "cannot be read"
+		state.Note = "cannot be read"
 	case !f.listed:
-		p.Note = "renamed or deleted"
+		state.Note = "renamed or deleted"
 	}
-	return p
+	return state
 }

@@ -1,7 +1,6 @@
 package taildir
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -56,36 +55,4 @@ func birthAt(path string) int64 {
 	}
 	defer func() { _ = f.Close() }()
 	return birth(f)
-}
-
-// loadState is the zero value if the file is missing or damaged.
-func loadState[T any](path string) T {
-	var state, zero T
-	text, err := os.ReadFile(path)
-	if err != nil || json.Unmarshal(text, &state) != nil {
-		return zero
-	}
-	return state
-}
-
-// saveState replaces a file of the source's folder durably.
-func saveState(path string, state any) error {
-	text, err := json.Marshal(state)
-	if err != nil {
-		return err
-	}
-	return fileio.ReplaceFileMode(path, text, 0o600)
-}
-
-// saveStateUnsynced survives a kill. A power cut may leave the earlier state, or none.
-func saveStateUnsynced(path string, state any) error {
-	text, err := json.Marshal(state)
-	if err != nil {
-		return err
-	}
-	temp := filepath.Join(filepath.Dir(path), "."+filepath.Base(path)+".tmp")
-	if err := os.WriteFile(temp, text, 0o600); err != nil {
-		return err
-	}
-	return os.Rename(temp, path)
 }

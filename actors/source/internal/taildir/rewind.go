@@ -22,16 +22,16 @@ func (t *taildir) PlanRewind(ctx context.Context, r rewind.Request) (plan rewind
 	if err != nil {
 		return plan, err
 	}
-	t.load(api.Env{Checkpoints: t.checkpoints})
-	t.watch = newTailWatch(t.log)
-	defer t.watch.close()
-	all, err := t.find(false, true)
+	t.load(api.Env{Checkpoints: t.positions.atStart})
+	t.files.startWatching()
+	defer t.files.close()
+	all, err := t.files.find(false, true)
 	if err != nil {
 		return plan, err
 	}
-	for _, name := range loadState[[]string](filepath.Join(t.dir, overruledFile)) {
-		if s := t.stored.byName[name]; s != nil {
-			t.stored.remove(s)
+	for _, name := range loadState[[]string](filepath.Join(t.positions.dir, overruledFile)) {
+		if s := t.positions.stored.byName[name]; s != nil {
+			t.positions.stored.remove(s)
 		}
 	}
 	seen := map[fileio.FileID]bool{}
@@ -41,8 +41,8 @@ func (t *taildir) PlanRewind(ctx context.Context, r rewind.Request) (plan rewind
 		}
 		seen[m.id] = true
 		f := &tailFile{id: m.id, path: m.path, size: m.size, mtime: m.mtime, listed: true, opened: new(int)}
-		if _, listed := t.entryOf(f); t.precedence == fileWins || listed && t.precedence == entriesWin {
-			return plan, fmt.Errorf("%s was edited or deleted, and decides where the next start reads; start the agent once, or undo that change", t.positionFile)
+		if _, listed := t.positions.entryOf(f); t.positions.precedence == fileWins || listed && t.positions.precedence == entriesWin {
+			return plan, fmt.Errorf("%s was edited or deleted, and decides where the next start reads; start the agent once, or undo that change", t.positions.path)
 		}
 		if err := t.planFile(ctx, &plan, f, r, offset); err != nil {
 			return plan, fmt.Errorf("%s: %w", m.path, err)
@@ -57,8 +57,8 @@ func (t *taildir) planFile(ctx context.Context, plan *rewind.Plan, f *tailFile, 
 		return err
 	}
 	defer f.close()
-	streams := slices.Concat(t.storedOf(f), t.renumbered(f))
-	if c := codecOf(f.f, f.path); c != nil && t.copies != nil && len(streams) > 0 {
+	streams := slices.Concat(t.positions.storedOf(f), t.positions.renumbered(f))
+	if c := codecOf(f.f, f.path); c != nil && t.copies.recognized && len(streams) > 0 {
 		f.gzip = newGzipContent(ctx, f, c)
 		if err := f.gzip.measure(f.f); err != nil {
 			return err
@@ -118,7 +118,7 @@ func (t *taildir) checkpointAt(f *tailFile, s *storedStream, pos int64) (rewind.
 	stream := s.name
 	if s.id.Inode != f.id.Inode { // the volume was copied; a stream of the file's own inode counts first
 		f.generation = s.generation + 1
-		stream = t.freshStream(f)
+		stream = t.positions.freshStream(f)
 	}
 	return rewind.Checkpoint{Stream: stream, Pos: uint64(pos), Data: f.checkpointData()}, nil
 }

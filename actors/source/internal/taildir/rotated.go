@@ -2,122 +2,79 @@ package taildir
 
 import (
 	"context"
-	"os"
+	"iter"
+	"maps"
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/sluicehq/sluice/actors/source/internal/fileio"
 )
 
-// restart ends the stream of a file that was truncated or replaced, and reads the file
-// from its start.
-func (t *taildir) restart(ctx context.Context, f *tailFile) error {
-	err := t.endStream(ctx, f, t.keepWaiting)
-	t.begin(f)
-	return err
-}
-
-// endStream saves what is left of a stream whose file no longer has the content: in a
-// copy, or else the multiline event that was waiting.
-func (t *taildir) endStream(ctx context.Context, f *tailFile, save func(context.Context, *tailFile) error) error {
-	defer delete(t.text.waiting.events, f)
-	t.rotations.ended = time.Now()
-	if f.stream == "" {
-		return t.recoverReserved(ctx, f)
-	}
-	if t.copies != nil && t.followCopy(ctx, f.asStored(), f.group) {
-		t.backlog.end(f.stream)
-	} else if err := t.recoverFile(ctx, f, save); err != nil {
-		return err
-	}
-	if t.copies != nil {
-		s := f.asStored()
-		s.ended = true
-		t.stored.add(s)
-		t.lives[f.id.Inode] = max(t.lives[f.id.Inode], f.generation+1)
-	}
-	return nil
-}
-
 // followCopies finds the copies of files that were rotated while the source did not run.
-func (t *taildir) followCopies(ctx context.Context) {
-	if t.copies == nil {
+func (cf *copyFinder) followCopies(ctx context.Context) {
+	if !cf.copies.recognized {
 		return
 	}
-	for _, s := range t.stored.byName {
-		if g := t.groupOfStream(s); g != nil && ctx.Err() == nil && !t.heldByOwnFile(s) {
-			t.followCopy(ctx, s, g)
+	for _, s := range cf.positions.stored.byName {
+		if g := cf.groups.ofStream(s); g != nil && ctx.Err() == nil && !cf.files.heldByOwnFile(s) {
+			cf.followCopy(ctx, s, g)
 		}
 	}
-}
-
-func (t *taildir) groupOf(dir string) *tailGroup {
-	if i := slices.IndexFunc(t.groups, func(g *tailGroup) bool { return g.holds(dir) }); i >= 0 {
-		return t.groups[i]
-	}
-	return nil
-}
-
-// groupOfStream is the group under which the rotated files of s are read. It is nil once the
-// configuration no longer names the file: then none of it may be delivered.
-func (t *taildir) groupOfStream(s *storedStream) *tailGroup {
-	if s.matched && !t.matches(s.path) {
-		return nil
-	}
-	return t.groupOf(filepath.Dir(s.path))
 }
 
 // followCopy looks beside the file of s for a copy with lines that were not read, and gives it the
 // next turn. One whose name does not match is left to readCopies.
-func (t *taildir) followCopy(ctx context.Context, s *storedStream, g *tailGroup) bool {
-	t.findRotated(ctx, s)
+func (cf *copyFinder) followCopy(ctx context.Context, s *storedStream, g *tailGroup) bool {
+	cf.findRotated(ctx, s)
 	dir := filepath.Dir(s.path)
 	// A second listing has the compressed file of a copy that vanished after the first.
 	for range 2 {
 		if !s.left.IsZero() { // it has just ended; at a start one listing serves all streams
-			delete(t.inodes, dir)
+			delete(cf.files.inodes, dir)
 		}
-		files, vanished := t.laterFiles(dir, s)
+		files, vanished := cf.laterFiles(dir, s)
 		for _, m := range files {
-			more, err := t.hasMore(ctx, m, s)
+			more, err := cf.hasMore(ctx, m, s)
 			vanished = vanished || err != nil
-			if !more || t.heldByOwnFile(s) {
+			if !more || cf.files.heldByOwnFile(s) {
 				continue
 			}
-			f := t.files[m.id]
+			f := cf.files.byID[m.id]
 			if f == nil {
 				m.group = g
-				f = t.followUnlisted(m)
+				f = cf.files.followUnlisted(m)
 			} else if f.path != m.path { // it was renamed, or its inode is used again
 				f.path, f.mtime = m.path, time.Time{}
 			}
-			_ = t.open(f) // before it is deleted; its turn reports errors
-			f.rank, t.copies.urgent = -1, true
-			t.schedule.wake(f)
+			_ = cf.files.open(f) // before it is deleted; its turn reports errors
+			cf.files.schedule.wakeFirst(f)
 			return true
 		}
 		if !vanished {
 			break
 		}
-		delete(t.inodes, dir)
+		delete(cf.files.inodes, dir)
 	}
 	return false
 }
 
 // laterFiles lists the files of dir that by their first bytes and time may be copies of s, the
 // uncompressed first: beside one of those, a compressed file may be half-written.
-func (t *taildir) laterFiles(dir string, s *storedStream) (files []found, vanished bool) {
+func (cf *copyFinder) laterFiles(dir string, s *storedStream) (files []found, vanished bool) {
 	since := time.Unix(0, s.mtime).Add(-clockSlack)
 	var packed []found
-	for _, m := range t.inodes.read(dir).files {
-		if !m.mtime.After(since) || m.path == s.path || !t.matches(m.path) || !rotatedFrom(m.path, s.path) && !t.timesAgree(s, m.mtime) {
+	for _, m := range cf.files.inodes.read(dir).files {
+		if !m.mtime.After(since) || m.path == s.path || !cf.groups.matches(m.path) || !rotatedFrom(m.path, s.path) && !cf.timesAgree(s, m.mtime) {
 			continue
 		}
-		head, err := t.inodes.head(dir, m)
-		switch vanished = vanished || vanishedBy(err); {
+		head, err := cf.files.inodes.head(dir, m)
+		vanished = vanished || vanishedBy(err)
+		switch {
 		case !head.has(s.print):
 		case head.packed:
 			packed = append(packed, m)
-		case t.copies.plain:
+		case cf.copies.plain:
 			files = append(files, m)
 		}
 	}
@@ -127,7 +84,7 @@ func (t *taildir) laterFiles(dir string, s *storedStream) (files []found, vanish
 }
 
 // hasMore reports whether m has the content of s and more. The error is that of opening it.
-func (t *taildir) hasMore(ctx context.Context, m found, s *storedStream) (bool, error) {
+func (cf *copyFinder) hasMore(ctx context.Context, m found, s *storedStream) (bool, error) {
 	f := &tailFile{id: m.id, path: m.path, mtime: m.mtime, opened: new(int)}
 	if err := f.open(); err != nil {
 		return false, err
@@ -140,31 +97,123 @@ func (t *taildir) hasMore(ctx context.Context, m found, s *storedStream) (bool, 
 	if err != nil {
 		return false, err
 	}
-	if codecOf(f.f, f.path) != nil && t.finished(f, info) || f.endsBy(s) {
+	if codecOf(f.f, f.path) != nil && cf.positions.isFinished(f, info) || f.endsBy(s) {
 		return false, nil
 	}
 	c, err := f.sample(ctx)
-	if err != nil || c.contradicts(t.backlog.get(s.name).identity) {
+	if err != nil || c.contradicts(cf.backlog.get(s.name).identity) {
 		return false, nil
 	}
 	return f.continues(ctx, s) && uint64(f.size) > s.at[0].Pos, nil
 }
 
-// finished reports whether the compressed file f is stored as read to its end.
-func (t *taildir) finished(f *tailFile, info os.FileInfo) bool {
-	return slices.ContainsFunc(t.storedOf(f), func(s *storedStream) bool { return s.finishedWith(info) })
-}
-
-// finishedWith reports whether s was read to the end of a compressed file like this one.
-func (s *storedStream) finishedWith(info os.FileInfo) bool {
-	return len(s.at) == 1 && len(s.tails) == 1 && s.packed == info.Size() && s.mtime == info.ModTime().UnixNano()
-}
-
-// awayLimit is how many positions of files that are not followed are kept. Where copies
-// are recognized, each rotation of each file leaves some.
-func (t *taildir) awayLimit() int {
-	if t.copies == nil {
-		return awayMax
+// copiesOf yields the files that begin like s and may have been made from its file. Each is open meanwhile.
+// It repeats the search until two listings agree, since one can miss a file that is being renamed.
+func (cf *copyFinder) copiesOf(s *storedStream, unread bool) iter.Seq[*tailFile] {
+	since := time.Unix(0, s.mtime)
+	if !unread && s.left.IsZero() { // the last run would have seen earlier lines
+		since = later(since, cf.downSince)
 	}
-	return awayMax + 4*len(t.files)
+	return func(yield func(*tailFile) bool) {
+		var tried map[string]fileio.FileID
+		for range listingsMax {
+			files := cf.files.inodes.candidates(s.path, since.Add(-clockSlack))
+			names := relatedNames(files, s.path)
+			if tried != nil && maps.Equal(names, tried) {
+				return
+			}
+			tried = names
+			for _, m := range files {
+				c, err := cf.openIfCopy(m, s)
+				if vanishedBy(err) {
+					tried = nil
+				}
+				if c == nil {
+					continue
+				}
+				more := yield(c)
+				c.close()
+				if !more {
+					return
+				}
+			}
+		}
+	}
+}
+
+// openIfCopy returns nil for another file. Two logs may begin alike, but a copy is created after its lines were written.
+func (cf *copyFinder) openIfCopy(m found, s *storedStream) (*tailFile, error) {
+	head, err := cf.files.inodes.head(filepath.Dir(m.path), m)
+	if s.print.n == 0 || len(head.bytes) < s.print.n || printOfBytes(head.bytes[:s.print.n]) != s.print {
+		return nil, err
+	}
+	c := &tailFile{id: m.id, path: m.path, mtime: m.mtime, average: assumedLineBytes, opened: new(int)}
+	if err := c.open(); err != nil {
+		return nil, err
+	}
+	switch {
+	// The same first bytes are not enough: the name, the inode or the birth has to link it to s.
+	case related(m.path, s.path), m.id == s.id, c.born != 0 && c.born >= s.mtime:
+	case mayBeRotated(m.path, s.path) && m.id.Inode == cf.backlog.get(s.name).identity.Inode:
+	case c.born == 0 && (s.print.n == printMax || namedAfter(m.path, s.path)):
+	default:
+		c.close()
+		return nil, nil
+	}
+	return c, nil
+}
+
+// endsBy reports, without decompressing it, whether f is a gzip file that ends by the position of s.
+func (f *tailFile) endsBy(s *storedStream) bool {
+	info, err := f.f.Stat()
+	return err == nil && codecOf(f.f, f.path) == gzipCodec && !gzipMayHaveMore(f.f, info.Size(), s)
+}
+
+// measureContent sets the size of the open file f, which takes a pass over a compressed one.
+func (f *tailFile) measureContent(ctx context.Context) error {
+	info, err := f.f.Stat()
+	if err != nil {
+		return err
+	}
+	f.size = info.Size()
+	if c := codecOf(f.f, f.path); c != nil {
+		f.gzip = newGzipContent(ctx, f, c)
+		err = f.gzip.measure(f.f)
+		f.size = f.gzip.size
+	}
+	return err
+}
+
+// continues measures the open file f, and reports whether it has what was read of s.
+func (f *tailFile) continues(ctx context.Context, s *storedStream) bool {
+	if f.measureContent(ctx) != nil {
+		return false
+	}
+	lowest := *s // a channel that is ahead may have lines that the copy lacks
+	lowest.prefix = fileio.Checksum{}
+	lowest.at = s.at[:1]
+	lowest.tails = s.tails[:min(1, len(s.tails))]
+	held, _ := lowest.heldBy(f)
+	return held
+}
+
+// outlastsStop reports whether the next start can probably find the content of s.
+func (cf *copyFinder) outlastsStop(ctx context.Context, s *storedStream) (found bool) {
+	if f := cf.files.byID[s.id]; f != nil && f.listed {
+		f.peek(func() {
+			found = (s.isIn(f) || f.gzip != nil) && !f.deleted(cf.files.inodes)
+		})
+	} else if m, ok := cf.files.inodes.find(filepath.Dir(s.path), s.id.Inode); ok {
+		found = s.isAt(m)
+	}
+	if found {
+		return true
+	}
+	id := cf.backlog.get(s.name).identity
+	for f := range cf.copiesOf(s, true) {
+		if c, err := f.sample(ctx); err != nil || !c.contradicts(id) {
+			return true
+		}
+	}
+	return false
 }

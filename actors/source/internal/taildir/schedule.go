@@ -15,11 +15,12 @@ type tailSchedule struct {
 	nextList   time.Time   // the directories are not listed before
 	listWanted bool        // an event asks for a listing at nextList
 	nextRetire time.Time   // no file becomes idle before; zero: none will
-	draining   bool        // an open file matches no more, so no event tells of it
+	mustPoll   bool        // an open file matches no more, so only polling tells of its lines
+	urgent     bool        // a copy was found, and has its turn before the source waits
 
 	// Open files that had a turn, longest ago first: candidates for closing at the
 	// descriptor limit. Entries may be out of date.
-	drained, unfinished fifo.List[*tailFile]
+	caughtUp, unfinished fifo.List[*tailFile]
 }
 
 // wake gives f a turn in the next round.
@@ -29,6 +30,21 @@ func (s *tailSchedule) wake(f *tailFile) {
 		f.due = true
 		s.due = append(s.due, f)
 	}
+}
+
+// wakeFirst gives the rotated copy f a turn before all other files, since its lines are older than
+// those of the log that replaced it.
+func (s *tailSchedule) wakeFirst(f *tailFile) {
+	f.rank = -1
+	s.urgent = true
+	s.wake(f)
+}
+
+// takeUrgent reports whether wakeFirst was called since it last did.
+func (s *tailSchedule) takeUrgent() bool {
+	urgent := s.urgent
+	s.urgent = false
+	return urgent
 }
 
 // round takes the files that are due, oldest change first.
@@ -56,19 +72,20 @@ func (s *tailSchedule) rested(f *tailFile) {
 	case f.dirty && !f.inUnfinished:
 		f.inUnfinished = true
 		s.unfinished.Add(f)
-	case !f.dirty && !f.inDrained:
-		f.inDrained = true
-		s.drained.Add(f)
+	case !f.dirty && !f.inCaughtUp:
+		f.inCaughtUp = true
+		s.caughtUp.Add(f)
 	}
 }
 
 // closeOne closes a file that was read to its end or, if there is none, one that
 // can be opened again by name.
 func (s *tailSchedule) closeOne() bool {
-	for s.drained.Len() > 0 {
-		f := s.drained.Items()[0]
-		s.drained.Drop(1)
-		if f.inDrained = false; f.f != nil && !f.dirty {
+	for s.caughtUp.Len() > 0 {
+		f := s.caughtUp.Items()[0]
+		s.caughtUp.Drop(1)
+		f.inCaughtUp = false
+		if f.f != nil && !f.dirty {
 			f.close()
 			return true
 		}
@@ -76,7 +93,8 @@ func (s *tailSchedule) closeOne() bool {
 	for s.unfinished.Len() > 0 {
 		f := s.unfinished.Items()[0]
 		s.unfinished.Drop(1)
-		if f.inUnfinished = false; f.f != nil && f.listed {
+		f.inUnfinished = false
+		if f.f != nil && f.listed {
 			f.close()
 			return true
 		}
@@ -86,7 +104,7 @@ func (s *tailSchedule) closeOne() bool {
 
 // prune drops closed files from the candidates for closing.
 func (s *tailSchedule) prune() {
-	keepOpen(&s.drained, func(f *tailFile) { f.inDrained = false })
+	keepOpen(&s.caughtUp, func(f *tailFile) { f.inCaughtUp = false })
 	keepOpen(&s.unfinished, func(f *tailFile) { f.inUnfinished = false })
 }
 

@@ -12,33 +12,33 @@ import (
 
 // isOfOtherInstance reports whether m is named like app-2.log or app-2.log.gz, and the log at
 // original was not rotated to such a name.
-func (t *taildir) isOfOtherInstance(ctx context.Context, m found, original string) bool {
+func (r *rotations) isOfOtherInstance(ctx context.Context, m found, original string) bool {
 	name := filepath.Base(original)
 	if indexedName(m.path) != name {
 		return false
 	}
-	series := slices.DeleteFunc(t.inodes.candidates(original, time.Time{}), func(o found) bool {
-		return indexedName(o.path) != name || unpacked(o.path) == o.path && t.matches(o.path)
+	series := slices.DeleteFunc(r.files.inodes.candidates(original, time.Time{}), func(o found) bool {
+		return indexedName(o.path) != name || unpacked(o.path) == o.path && r.groups.matches(o.path)
 	})
 	slices.SortFunc(series, olderFirst)
-	if slices.ContainsFunc(series, func(o found) bool { return t.wasLog(o, original) }) {
+	if slices.ContainsFunc(series, func(o found) bool { return r.wasLog(o, original) }) {
 		return false
 	}
-	if unpacked(m.path) != m.path && t.emptyLogIsGone(original) {
+	if unpacked(m.path) != m.path && r.emptyLogIsGone(original) {
 		return false
 	}
 	return !slices.ContainsFunc(series[max(0, len(series)-olderMax):], func(o found) bool {
 		c, err := readSample(ctx, o)
-		return err == nil && t.backlog.hasIdentity(c.is)
+		return err == nil && r.backlog.hasIdentity(c.is)
 	})
 }
 
 // wasLog reports whether m is the very file that was followed at path, be it while it was empty.
-func (t *taildir) wasLog(m found, path string) bool {
-	if f := t.files[m.id]; f != nil && f.firstPath == path {
+func (r *rotations) wasLog(m found, path string) bool {
+	if f := r.files.byID[m.id]; f != nil && f.firstPath == path {
 		return true
 	}
-	return slices.ContainsFunc(t.rotations.emptyLogs[path], func(id identity) bool { return id.isFile(m) })
+	return slices.ContainsFunc(r.emptyLogs[path], func(id identity) bool { return id.isFile(m) })
 }
 
 // isFile reports whether m is the file of id, which was seen at id.MTime, and not an heir of its inode.
@@ -48,43 +48,33 @@ func (id identity) isFile(m found) bool {
 
 // emptyLogIsGone reports whether the empty log that the last run left at path was deleted, and no
 // file with the usual name of a rotated log has come since. Compressing it does that.
-func (t *taildir) emptyLogIsGone(path string) bool {
-	left := t.rotations.emptyLogs[path]
-	if len(left) == 0 || t.rotations.checked.After(t.started) {
+func (r *rotations) emptyLogIsGone(path string) bool {
+	left := r.emptyLogs[path]
+	if len(left) == 0 || r.checked.After(r.files.started) {
 		return false
 	}
 	for _, id := range left {
-		if m, ok := t.inodes.find(filepath.Dir(path), id.Inode); ok && id.isFile(m) {
+		if m, ok := r.files.inodes.find(filepath.Dir(path), id.Inode); ok && id.isFile(m) {
 			return false
 		}
 	}
-	return !slices.ContainsFunc(t.inodes.candidates(path, t.rotations.downSince), func(m found) bool {
+	return !slices.ContainsFunc(r.files.inodes.candidates(path, r.finder.downSince), func(m found) bool {
 		return m.path != path && indexedName(m.path) == "" && related(m.path, path)
 	})
 }
 
-// emptyLogs lists the followed files that have no stream, and so no checkpoint to tell their inode.
-func (t *taildir) emptyLogs() (logs []identity) {
-	for _, f := range t.order {
-		if f.listed && f.stream == "" && f.size == 0 {
-			logs = append(logs, identity{Path: f.path, Inode: f.id.Inode, MTime: t.lastLook.UnixNano()})
-		}
-	}
-	return logs
-}
-
 // loadEmptyLogs adds the position file's entries to saved, which lags after a crash.
-func (t *taildir) loadEmptyLogs(saved []identity) {
+func (r *rotations) loadEmptyLogs(saved []identity) {
 	logs := map[string][]identity{}
 	for _, id := range saved {
 		logs[id.Path] = append(logs[id.Path], id)
 	}
-	for _, entries := range t.listed {
+	for _, entries := range r.positions.entries {
 		for _, p := range entries {
-			if p.Pos == 0 && len(t.stored.byInode[p.Inode]) == 0 {
-				logs[p.Path] = append(logs[p.Path], identity{Path: p.Path, Inode: p.Inode, MTime: t.listedAt})
+			if p.Pos == 0 && len(r.positions.stored.byInode[p.Inode]) == 0 {
+				logs[p.Path] = append(logs[p.Path], identity{Path: p.Path, Inode: p.Inode, MTime: r.positions.entriesAt})
 			}
 		}
 	}
-	t.rotations.emptyLogs = logs
+	r.emptyLogs = logs
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
 )
@@ -108,7 +109,7 @@ func (x inodeIndex) refresh(dir string) {
 	delete(x, dir)
 }
 
-// changedSince cuts files that are sorted by time.
+// changedSince is the end of files that are sorted by time.
 func changedSince(files []found, since time.Time) []found {
 	i, _ := slices.BinarySearchFunc(files, since, func(m found, t time.Time) int { return m.mtime.Compare(t) })
 	return files[i:]
@@ -185,3 +186,36 @@ func mayBeRotated(later, path string) bool {
 func rotatedBeside(later, path string) bool {
 	return filepath.Dir(later) == filepath.Dir(path) && related(later, path)
 }
+
+// stem is a file's name up to its first dot.
+func stem(path string) string {
+	name := filepath.Base(path)
+	if dot := strings.IndexByte(name[1:], '.'); dot >= 0 {
+		return name[:1+dot]
+	}
+	return name
+}
+
+// namedAfter reports whether rotation may have made the name of later from that of
+// original: app.log.1, app-20260101.log.gz or app.log.2.gz from app.log.
+func namedAfter(later, original string) bool {
+	if original == "" || isGzip(original) {
+		return false
+	}
+	name := filepath.Base(later)
+	rest, ok := strings.CutPrefix(name, stem(original))
+	return ok && len(name) > len(filepath.Base(original)) && isSeparator(rune(rest[0]))
+}
+
+// rotatedFrom is namedAfter without the names that are as usual for another log, such as
+// app-worker.log, or app.log.1 in the directory of another host.
+func rotatedFrom(later, original string) bool {
+	if !namedAfter(later, original) {
+		return false
+	}
+	dir := filepath.Dir(later)
+	near := dir == filepath.Dir(original) || filepath.Dir(dir) == filepath.Dir(original)
+	return near && (strings.HasPrefix(filepath.Base(later), filepath.Base(original)) || related(later, original))
+}
+
+func isSeparator(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }

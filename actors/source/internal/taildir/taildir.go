@@ -2,24 +2,25 @@ package taildir
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
+	"maps"
 	"math"
+	"path/filepath"
 	"slices"
-	"strconv"
+	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/period"
-	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 const (
-	byteOffsetHeader = "byteoffset" // Flume's name
 	// gather is how long lines that come one by one may be gathered.
 	gather = 5 * time.Millisecond
 	// lookInterval is how often directories are looked at while files are read
@@ -27,91 +28,50 @@ const (
 	lookInterval = time.Second
 )
 
-// taildir follows the files of directories. One goroutine does everything but
-// the emitting, so that it keeps an eye on the directories while the channel
-// is full.
+// taildir is the source: it gives the files their turns, and runs its parts in order. The package's
+// comment lists them.
+//
+// All of it belongs to the goroutine of Run, except backlog, progress, losses, the position file's
+// writer and the emitter's queue, which synchronize themselves.
 type taildir struct {
 	api.Problems
 	api.Readiness
 	log      *slog.Logger
 	counters *api.Counters
-	compat   bool
-	lastRun  bool // the source will never run again, so no line may wait for its end
 
-	groups         []*tailGroup
-	batchSize      int
-	turnMax        int64 // batches of one file before the next has its turn
-	skipToEnd      bool
-	byteOffset     bool
-	fileHeaderKey  string // "" for none
-	idle           time.Duration
-	backoffStep    time.Duration
-	backoffMax     time.Duration
-	cachedMatching bool
-	text           *textReader
-	copies         *copyFinder
+	batchSize int
+	// turnMax is how many batches a file yields before the next has its turn, so that a busy log
+	// does not starve the others.
+	turnMax int64
+	// A wait lasts backoffStep for each poll in a row that found nothing, up to backoffMax.
+	backoffStep, backoffMax time.Duration
+	copies                  copyPolicy
+	idle                    *idlePolicy
 
-	batchWait    time.Duration
-	batchWaitSet bool                        // by the user
-	checkpoints  map[string][]api.Checkpoint // as of the start
+	backlog       *backlog
+	finished      *finishedLogs
+	positions     *positions
+	progress      *progress
+	losses        *losses
+	files         *fileSet
+	finder        *copyFinder
+	rotations     *rotations
+	backlogWriter *backlogWriter
+	text          *textReader
+	emitter       *emitter
+	recovery      *recovery
+	verifier      verifier
 
-	dir             string // the source's own folder
-	positionFile    string
-	positionSetting string // see chosenPositionFile
-	claim           claim
-	writeEvery      time.Duration
-
-	stored     storedIndex // until their file is found
-	carried    carriedEnds
-	passed     []api.Checkpoint      // that a crash kept from being stored; see withCarried
-	ended      []endedStream         // of truncated files, until they can be forgotten
-	lives      map[uint64]int        // by inode: the first generation that no stream of an earlier run has
-	listed     map[uint64][]position // the position file's entries by inode
-	listedAt   int64                 // when that file was written, as a birth
-	precedence precedence            // of those entries
-	resumed    bool                  // this is not the first start
-	book       *positionBook
-
-	opened   int // files
-	openMax  int
-	files    map[fileio.FileID]*tailFile
-	order    []*tailFile // oldest change first
-	byPath   map[string]*tailFile
-	inodes   inodeIndex // as of the last listing
-	schedule tailSchedule
-	verifier verifier
-	watch    *tailWatch
-	relist   bool      // a name came or went
-	started  time.Time // when everything had been listed for the first time
-	lastLook time.Time
 	polls    int       // in a row that found nothing
-	lastWake time.Time // by an event
-	digits   []byte    // of a header
+	lastWake time.Time // when an event of the kernel last ended a wait
 
-	progress progress
-
-	patterns      []string // of the groups
-	backlog       backlog
-	backlogWriter backlogWriter
-	backlogStale  bool // an earlier release has run since it was saved
-	rotations     rotations
-	recovering    *tailFile // the copy that is being read, if any
-	losses        losses
-
-	pollNow    chan struct{}
-	flushLines chan struct{}
-	emits      chan emission
-	again      *time.Ticker // of send; stopped unless that waits
+	// Requests of other goroutines, which wait takes up.
+	pollNow, flushLines chan struct{}
 }
 
-// emission is a batch on its way to Emit.
-type emission struct {
-	batch *record.Slab
-	at    api.Checkpoint
-}
-
+// New checks the settings and, unless it only validates, loads the stored positions.
 func New(settings topologies.Settings, env api.Env) (api.Source, error) {
-	t, err := readTaildir(settings, env)
+	t, err := newTaildir(settings, env)
 	if err != nil {
 		return nil, err
 	}
@@ -121,82 +81,89 @@ func New(settings topologies.Settings, env api.Env) (api.Source, error) {
 	return t, nil
 }
 
-// readTaildir checks the settings. It touches no file.
-func readTaildir(settings topologies.Settings, env api.Env) (*taildir, error) {
+// newTaildir checks the settings and builds the parts, each after those that it uses. It touches no file.
+func newTaildir(settings topologies.Settings, env api.Env) (*taildir, error) {
 	t := &taildir{
-		log:            env.Log,
-		counters:       env.Counters,
-		dir:            env.Dir,
-		compat:         env.Compat,
-		batchSize:      max(1, settings.Int("batchSize")),
-		batchWait:      settings.Duration(kinds.BatchDuration),
-		batchWaitSet:   settings.Has(kinds.BatchDuration),
-		checkpoints:    env.Checkpoints,
-		turnMax:        settings.Int64("maxBatchCount"),
-		skipToEnd:      settings.Bool("skipToEnd"),
-		byteOffset:     settings.Bool("byteOffsetHeader"),
-		idle:           period.IdleFiles.Of(settings.Duration("idleTimeout")),
-		backoffStep:    settings.Duration("backoffSleepIncrement"),
-		backoffMax:     settings.Duration("maxBackoffSleep"),
-		cachedMatching: settings.Bool("cachePatternMatching"),
-		text:           newTextReader(settings, env),
-		copies:         newCopyFinder(settings),
-		stored:         newStoredIndex(),
-		backlog:        backlog{streams: map[string]*extent{}},
-		carried:        carriedEnds{},
-		inodes:         inodeIndex{},
-		writeEvery:     settings.Duration("writePosInterval"),
-		lives:          map[uint64]int{},
-		openMax:        openLimit(),
-		files:          map[fileio.FileID]*tailFile{},
-		byPath:         map[string]*tailFile{},
-		emits:          make(chan emission, 1),
-		flushLines:     make(chan struct{}, 1),
-		pollNow:        make(chan struct{}, 1),
+		log:         env.Log,
+		counters:    env.Counters,
+		batchSize:   max(1, settings.Int("batchSize")),
+		turnMax:     settings.Int64("maxBatchCount"),
+		idle:        &idlePolicy{timeout: period.IdleFiles.Of(settings.Duration("idleTimeout"))},
+		backoffStep: settings.Duration("backoffSleepIncrement"),
+		backoffMax:  settings.Duration("maxBackoffSleep"),
+		text:        newTextReader(settings, env),
+		copies:      newCopyPolicy(settings),
+		backlog:     &backlog{streams: map[string]*extent{}},
+		finished:    &finishedLogs{path: filepath.Join(env.Dir, finishedFile)},
+		flushLines:  make(chan struct{}, 1),
+		pollNow:     make(chan struct{}, 1),
 	}
-	t.text.quoteWait = t.idle
-	if settings.Bool("fileHeader") {
-		t.fileHeaderKey = settings.String("fileHeaderKey")
-	}
+	t.text.quoteWait = t.idle.timeout
 	if t.turnMax <= 0 {
 		t.turnMax = math.MaxInt64
 	}
-	names := slices.DeleteFunc(settings.List("filegroups"), func(name string) bool { return settings.String("filegroups."+name) == "" })
-	if len(names) == 0 {
-		settings.Fail("filegroups", "no file group has a path: set filegroups.<name>")
-		return nil, settings.Err()
-	}
-	for _, name := range names {
-		g, err := newTailGroup(settings, name, env)
-		if err != nil {
-			return nil, err
-		}
-		g.problems = &t.Problems
-		t.groups = append(t.groups, g)
-		t.patterns = append(t.patterns, settings.String("filegroups."+name))
-	}
-	path, err := expandHome(settings.String("positionFile"))
+	groups, patterns, err := newFileGroups(settings, env, &t.Problems)
 	if err != nil {
-		return nil, fmt.Errorf("%s: positionFile: %w", settings.Name(), err)
+		return nil, err
 	}
-	t.positionFile = path
-	t.positionSetting = chosenPositionFile(settings.String("positionFile"), env)
+	if t.positions, err = newPositions(settings, env, t.copies, groups, t.backlog); err != nil {
+		return nil, err
+	}
+	skipToEnd := t.positions.skipToEnd
+	t.losses = &losses{log: t.log, counters: t.counters, problems: &t.Problems, backlog: t.backlog}
+	t.progress = &progress{groups: groups, positions: t.positions}
+	t.files = &fileSet{
+		log: t.log, counters: t.counters, problems: &t.Problems,
+		compat: env.Compat, skipToEnd: skipToEnd, cachedMatching: settings.Bool("cachePatternMatching"),
+		containerLogs: t.text.container != nil, copies: t.copies, idle: t.idle, openMax: openLimit(),
+		groups: groups, backlog: t.backlog, positions: t.positions, progress: t.progress, losses: t.losses,
+		byID: map[fileio.FileID]*tailFile{}, byPath: map[string]*tailFile{}, inodes: inodeIndex{},
+	}
+	t.finder = &copyFinder{
+		copies: t.copies,
+		groups: groups, backlog: t.backlog, finished: t.finished, positions: t.positions, files: t.files,
+	}
+	t.rotations = &rotations{
+		log: t.log, dir: env.Dir, skipToEnd: skipToEnd,
+		groups: groups, backlog: t.backlog, finished: t.finished, positions: t.positions, losses: t.losses,
+		files: t.files, finder: t.finder,
+		persist: func() { t.backlogWriter.save(saveState) },
+	}
+	t.backlogWriter = &backlogWriter{
+		log: t.log, dir: env.Dir, patterns: patterns,
+		groups: groups, backlog: t.backlog, finished: t.finished, positions: t.positions, files: t.files, rotations: t.rotations,
+	}
+	t.emitter = &emitter{
+		counters: t.counters, batchSize: t.batchSize, idle: t.idle,
+		batchWait: settings.Duration(kinds.BatchDuration), batchWaitSet: settings.Has(kinds.BatchDuration),
+		byteOffset: settings.Bool("byteOffsetHeader"),
+		groups:     groups, backlog: t.backlog, positions: t.positions, progress: t.progress, text: t.text,
+		whileBlocked: t.whileBlocked,
+		queue:        make(chan emission, 1), carried: carriedEnds{},
+	}
+	if settings.Bool("fileHeader") {
+		t.emitter.fileHeaderKey = settings.String("fileHeaderKey")
+	}
+	t.recovery = &recovery{
+		log: t.log, counters: t.counters, batchSize: t.batchSize, copies: t.copies, idle: t.idle,
+		groups: groups, backlog: t.backlog, positions: t.positions, progress: t.progress, losses: t.losses,
+		files: t.files, finder: t.finder, rotations: t.rotations, text: t.text, emitter: t.emitter,
+	}
 	return t, settings.Err()
 }
 
 func (t *taildir) Settled(at api.Checkpoint) {
-	t.backlog.settle(at)
-	t.book.settle(at)
+	t.backlog.ack(at)
+	t.positions.writer.ack(at)
 }
 
 func (t *taildir) Run(ctx context.Context, out api.Out) error {
 	if j := t.text.container; j != nil {
 		j.FitBatch(batching.Fit(out, math.MaxInt))
 	}
-	defer t.claim.hold()()
-	t.watch = newTailWatch(t.log)
-	defer t.watch.close()
-	defer t.closeAll()
+	defer t.positions.claim.hold()()
+	t.files.startWatching()
+	defer t.files.close()
 	stop, done := make(chan struct{}), make(chan struct{}, 2)
 	beside := func(do func()) {
 		go func() {
@@ -205,14 +172,15 @@ func (t *taildir) Run(ctx context.Context, out api.Out) error {
 			do()
 		}()
 	}
-	beside(func() { t.emitAll(ctx, out) })
-	beside(func() { t.book.run(stop) })
+	beside(func() { t.emitter.run(ctx, out) })
+	beside(func() { t.positions.writer.run(stop) })
 	err := t.follow(ctx)
-	if t.backlogWriter.loaded {
-		_ = t.list() // for the last sizes
+	if t.backlogWriter.begun {
+		_ = t.files.list() // for the last sizes
 	}
-	close(t.emits)
+	t.emitter.close()
 	close(stop)
+	// Both goroutines end first, so that the backlog knows all that Emit has taken.
 	<-done
 	<-done
 	t.closeBacklog()
@@ -222,41 +190,6 @@ func (t *taildir) Run(ctx context.Context, out api.Out) error {
 	return err
 }
 
-// emitAll hands the batches on in order, and drops them once ctx has ended:
-// they are read again at the next start.
-func (t *taildir) emitAll(ctx context.Context, out api.Out) {
-	merger := t.startMerger(ctx, out)
-	defer merger.Close(ctx)
-	for e := range t.emits {
-		if merger.Emit(ctx, e.batch, e.at) != nil {
-			for e := range t.emits {
-				e.batch.Release()
-			}
-			return
-		}
-	}
-}
-
-// startMerger lets lines wait after they are read, not before: their file may be truncated meanwhile.
-func (t *taildir) startMerger(ctx context.Context, out api.Out) *batching.Merger {
-	m := &batching.Merger{Size: batching.Fit(out, t.batchSize), Stored: t.checkpoints}
-	if d, ok := out.(batching.Durability); t.batchWaitSet || ok && d.Durable() {
-		m.Wait = t.batchWait
-	}
-	m.Out = func(ctx context.Context, batch *record.Slab, at api.Checkpoint) error {
-		t.book.taking()
-		if err := out.Emit(ctx, batch, at); err != nil {
-			t.book.refused()
-			return err
-		}
-		t.progress.took(at)
-		t.backlog.update(at.Stream, func(e *extent) { e.taken = int64(at.Pos) })
-		return nil
-	}
-	m.Start(ctx)
-	return m
-}
-
 // follow reads whatever there is, and waits for more, until ctx ends.
 func (t *taildir) follow(ctx context.Context) error {
 	if err := t.start(ctx); err != nil {
@@ -264,12 +197,13 @@ func (t *taildir) follow(ctx context.Context) error {
 	}
 	for ctx.Err() == nil {
 		read := false
-		t.verifySome(time.Now())
-		t.text.waiting.wakeDue(&t.schedule)
-		for _, f := range t.schedule.round() {
+		t.verifier.step(time.Now(), t.files)
+		t.text.waiting.wakeDue(&t.files.schedule)
+		for _, f := range t.files.schedule.round() {
 			if ctx.Err() != nil {
 				return nil
 			}
+			// It may have had a turn, or been removed, since it became due.
 			if !f.dirty {
 				continue
 			}
@@ -285,17 +219,18 @@ func (t *taildir) follow(ctx context.Context) error {
 		if err := t.forgetEnded(ctx); err != nil {
 			return err
 		}
-		if err := t.catchUp(ctx); err != nil {
+		if err := t.recovery.catchUp(ctx); err != nil {
 			return err
 		}
-		if t.copies.takeUrgent() || read {
+		// While there is work the source does not wait. It still lists, or a file could come and go unseen.
+		if t.files.schedule.takeUrgent() || read {
 			t.polls = 0
-			if t.lookDue(t.relist) {
-				if err := t.look(ctx, false); err != nil {
+			if t.files.listDue(t.files.relist) {
+				if err := t.scan(ctx); err != nil {
 					return err
 				}
 			}
-			if len(t.schedule.due) > 0 {
+			if len(t.files.schedule.due) > 0 {
 				continue
 			}
 		}
@@ -306,176 +241,203 @@ func (t *taildir) follow(ctx context.Context) error {
 	return nil
 }
 
-// send puts a batch on its way. While that takes long it looks after the
-// directories.
-func (t *taildir) send(ctx context.Context, batch *record.Slab, at api.Checkpoint) error {
-	t.backlog.sending(at, batch.Len())
-	select {
-	case t.emits <- emission{batch, at}:
-		return nil
-	default:
-	}
-	if t.again == nil {
-		t.again = time.NewTicker(lookInterval)
-	} else {
-		t.again.Reset(lookInterval)
-	}
-	defer t.again.Stop()
-	for {
-		select {
-		case t.emits <- emission{batch, at}:
-			return nil
-		case <-ctx.Done():
-			batch.Release()
-			return ctx.Err()
-		case <-t.again.C:
-			t.rotations.blocked = time.Now()
-			// What came since is opened: it may be deleted or renamed before the
-			// channel takes anything again.
-			if t.lookDue(true) {
-				_ = t.list()
-				t.checkRotations(ctx)
-				t.noteBacklog(0)
-			}
-		}
+// whileBlocked runs once in each lookInterval that the channel takes no batch. It opens and measures
+// the files that came since: they may be deleted or renamed before the channel takes anything again.
+// It must emit nothing, since it runs inside emitter.send.
+func (t *taildir) whileBlocked(ctx context.Context) {
+	t.rotations.noteBlocked()
+	if t.files.listDue(true) {
+		_ = t.files.list() // it fails at the start only
+		t.rotations.check(ctx)
+		t.backlogWriter.update(0)
 	}
 }
 
-// turn reads f until its end or until the next file has its turn, and says how
-// many records there were. With flush a last line without newline counts.
-func (t *taildir) turn(ctx context.Context, f *tailFile, flush bool) (read int, err error) {
-	if f.dirty = false; f.kept() {
-		return 0, t.flushWaiting(ctx, f)
-	}
-	defer func() {
-		t.schedule.rested(f)
-		t.noteTurn(f)
-		t.verifier.add(f)
-		if !f.dirty {
-			f.gzip.release()
-		}
-		if f.f != nil {
-			t.schedule.retireBy(f.quietSince().Add(t.idle))
-		}
-	}()
-	idleSize := f.size
-	if ok, err := t.ready(ctx, f); !ok || err != nil {
-		return 0, err
-	}
-	flush = flush && f.size == idleSize || f.isCutCopy()
-	t.backlog.grew(f.stream, f.size, f.print)
-	if t.text.container != nil {
-		f.container.Update(f.path) // the container may be removed while its last event waits
-	}
-	timedOut := t.text.waiting.timedOut(f)
-	for n := int64(0); ; n++ {
-		if n >= t.turnMax {
-			t.schedule.wake(f)
-			return read, nil
-		}
-		if err := t.text.skipHole(f); err != nil {
-			t.failed(f, "read", err)
-			return read, nil
-		}
-		from := f.pos
-		batch, cut, err := t.text.next(ctx, f, t.batchSize, flush, timedOut)
-		if err != nil && ctx.Err() != nil {
-			return read, ctx.Err()
-		}
-		if err != nil {
-			t.failed(f, "read", err)
-			return read, nil
-		}
-		t.recovered(f)
-		if batch == nil {
-			f.wholeLines = f.wholeLines || !flush && !f.endsInLine()
-			return read, nil
-		}
-		if f.outgrown(t.backlog.get(f.stream).identity, from) || t.text.holeGrew(f, from) {
-			batch.Release()
-			f.distrust() // the next look begins it anew
-			t.schedule.wake(f)
-			return read, nil
-		}
-		if cut {
-			t.counters.Truncated.Add(1)
-			t.log.Warn("line exceeds the size limit; splitting it into several events", "file", f.path, "at", from, "bytes", batching.LineMax)
-		}
-		f.grew = time.Now()
-		batch.SetTime(f.grew.UnixMilli())
-		t.dress(batch, f, from)
-		read += batch.Len()
-		if err := t.sendRead(ctx, batch, f); err != nil {
-			return read, err
-		}
-		if t.lookDue(false) {
-			if err := t.look(ctx, false); err != nil {
-				return read, err
-			}
+// load takes up the checkpoints and the position file.
+func (t *taildir) load(env api.Env) {
+	checkpoints := t.emitter.withCarried(env.Checkpoints)
+	for stream, at := range checkpoints {
+		if strings.HasPrefix(stream, keptPrefix) && len(at) > 0 {
+			t.emitter.awaitKept(at[0], nil)
 		}
 	}
+	t.positions.load(checkpoints, env.Agent+"."+env.Name)
 }
 
-// sendRead sends the batch that was just read from f, and ends what waited before it.
-func (t *taildir) sendRead(ctx context.Context, batch *record.Slab, f *tailFile) error {
-	old, continued := t.text.predecessor, t.text.continued
-	if old != nil && !continued && old.kept() {
-		if err := t.flushWaiting(ctx, old); err != nil {
-			batch.Release()
+// start lists the files, and works out what has happened to them since the last run.
+func (t *taildir) start(ctx context.Context) error {
+	// The order matters. The position file overrules checkpoints before the backlog takes them up, and all
+	// that is unread is saved before the first send, which a full channel can block.
+	if err := t.positions.applyFile(func() ([]found, error) { return t.files.find(false, true) }); err != nil {
+		return err
+	}
+	t.backlogWriter.load()
+	if err := t.files.list(); err != nil {
+		return err
+	}
+	if err := t.rotations.start(ctx, t.SetReady); err != nil {
+		return err
+	}
+	t.recovery.warnOfVanished()
+	t.backlogWriter.begin()
+	t.SetReady()
+	// Every file has its entry now. An earlier write would have dropped positions.
+	t.positions.writer.open()
+	if err := t.emitter.storePassed(ctx); err != nil {
+		return err
+	}
+	if err := t.forgetEnded(ctx); err != nil {
+		return err
+	}
+	t.finder.followCopies(ctx)
+	if err := t.recoverAtStart(ctx); err != nil {
+		return err
+	}
+	return t.recovery.dropOrphans(ctx)
+}
+
+// recoverAtStart delivers what was rotated away since the last run, before the present logs.
+func (t *taildir) recoverAtStart(ctx context.Context) error {
+	streams := slices.SortedFunc(maps.Values(t.positions.stored.byName), readEarlier)
+	// Oldest first, so that the lines of one log keep their order.
+	for _, s := range streams {
+		if err := t.recovery.recoverStored(ctx, s); err != nil {
 			return err
 		}
 	}
-	if !continued {
-		old = nil
-	}
-	return t.sendCarried(ctx, batch, f.markSent(), old)
-}
-
-// dress gives the records their headers.
-func (t *taildir) dress(batch *record.Slab, f *tailFile, from int64) {
-	batch.SetOrigin(f.path)
-	if t.byteOffset {
-		for i := range batch.Len() {
-			t.digits = strconv.AppendInt(t.digits[:0], from+int64(f.starts[i]), 10)
-			batch.SetHeader(i, byteOffsetHeader, t.digits)
+	for _, f := range slices.Clone(t.files.order) {
+		if !f.listed && len(t.rotations.unstored) > 0 {
+			if err := t.recovery.recoverUnstored(ctx); err != nil { // those that are older than f
+				return err
+			}
+			if _, err := t.turn(ctx, f, false); err != nil {
+				return err
+			}
 		}
 	}
-	if t.text.container != nil {
-		f.container.Update(f.path)
-		f.container.SetHeaders(batch)
-	}
-	for _, h := range f.group.headers {
-		batch.SetCommon(h.key, []byte(h.value))
-	}
-	if t.fileHeaderKey != "" {
-		batch.SetCommon(t.fileHeaderKey, []byte(f.path))
-	}
+	return t.recovery.recoverUnstored(ctx)
 }
 
-func (f *tailFile) checkpoint() api.Checkpoint {
-	return api.Checkpoint{Stream: f.stream, Pos: uint64(f.pos), Data: f.checkpointData()}
-}
-
-func (t *taildir) failed(f *tailFile, doing string, err error) {
-	t.counters.EventReadFail.Add(1)
-	if !f.failing {
-		f.failing = true
-		t.Report(f.emptyName(), err)
-		t.log.Error("cannot read file; retrying", "file", f.path, "doing", doing, "err", err)
+// scan lists the directories, which marks what has to be read. It then saves the backlog, and ends the
+// stored streams that have no file.
+func (t *taildir) scan(ctx context.Context) error {
+	t.files.dropEntries()
+	if err := t.files.list(); err != nil {
+		return err
 	}
+	t.backlogWriter.update(t.positions.writeEvery)
+	return t.recovery.dropOrphans(ctx)
 }
 
-func (t *taildir) recovered(f *tailFile) {
-	if f.failing {
-		f.failing = false
-		t.Report(f.emptyName(), nil)
+// forgetEnded drops the checkpoints of ended streams once they are acknowledged, and the position
+// file and the saved backlog have caught up. Without a checkpoint those count, so after a crash
+// the first would skip new lines and the second repeat old ones.
+func (t *taildir) forgetEnded(ctx context.Context) error {
+	due := t.positions.forgettable()
+	for _, s := range due {
+		t.finished.add(t.backlog.get(s.name).identity)
+		t.backlog.identify(s.name, identity{}) // a later stream may get its name
+		t.backlog.end(s.name)
 	}
-}
-
-func (t *taildir) hasLeft(f *tailFile) bool { return t.files[f.id] != f }
-
-func (t *taildir) closeAll() {
-	for _, f := range t.files {
-		f.close()
+	if len(due) == 0 || t.backlogWriter.failedJustNow() || !t.backlogWriter.sync() {
+		return nil
 	}
+	for _, s := range due {
+		t.backlog.remove(s.name)
+		if err := t.emitter.forgetStream(ctx, s.name); err != nil {
+			return err
+		}
+	}
+	t.positions.forgot(len(due))
+	return nil
 }
+
+// closeBacklog saves the backlog as Run ends, and counts what the next start will not find of it.
+func (t *taildir) closeBacklog() {
+	t.Report(problemLoss, nil) // a problem that outlasts Run would mark the source as failed
+	if !t.backlogWriter.begun {
+		return
+	}
+	t.backlogWriter.sync()
+	clear(t.files.inodes)
+	t.losses.countAtStop(t.finder.outlastsStop)
+}
+
+// wait sleeps until something may have changed.
+func (t *taildir) wait(ctx context.Context) error {
+	t.polls++
+	pause := t.backoffMax
+	if t.backoffStep == 0 || time.Duration(t.polls) <= pause/t.backoffStep {
+		pause = time.Duration(t.polls) * t.backoffStep
+	}
+	s := &t.files.schedule
+	// No event tells of lines in a file that does not match, or of an acknowledgement.
+	if s.mustPoll || len(t.positions.ended) > 0 {
+		pause = min(pause, lookInterval)
+	}
+	if s.listWanted {
+		pause = 0
+	}
+	pause = max(pause, time.Until(s.nextList))
+	if !s.nextRetire.IsZero() {
+		pause = min(pause, time.Until(s.nextRetire))
+	}
+	if next := t.text.waiting.next; !next.IsZero() {
+		pause = min(pause, time.Until(next))
+	}
+	timer := time.NewTimer(max(pause, 2*time.Millisecond))
+	defer timer.Stop()
+	select {
+	case <-ctx.Done():
+		return nil
+	case <-timer.C:
+		if !t.files.listDue(true) {
+			return nil
+		}
+		return t.scan(ctx)
+	case <-t.flushLines:
+		t.idle.finish()
+		s.retireBy(time.Now())
+	case <-t.pollNow:
+		t.text.waiting.expireIdle(s)
+		t.files.invalidate()
+	case err := <-t.files.watch.errors():
+		t.log.Debug("file change notifications were lost; rescanning directories", "err", err)
+		t.files.invalidate()
+	case e := <-t.files.watch.events():
+		t.files.handleEvent(e)
+		// A writer of single lines would otherwise cause a read and a batch for each.
+		if !backoff.Sleep(ctx, gather-time.Since(t.lastWake)) {
+			return nil
+		}
+		t.lastWake = time.Now()
+	}
+	// The bound keeps a flood of events from starving the reading.
+	for range 4096 {
+		select {
+		case e := <-t.files.watch.events():
+			t.files.handleEvent(e)
+			continue
+		default:
+		}
+		break
+	}
+	if t.files.listDue(t.files.relist) {
+		return t.scan(ctx)
+	}
+	s.listWanted = t.files.relist
+	return nil
+}
+
+// PollNow ends the current or the next wait; see source.Ref.
+func (t *taildir) PollNow() { task.Notify(t.pollNow) }
+
+// FlushLines acts on finish.FlushLines.
+func (t *taildir) FlushLines() { task.Notify(t.flushLines) }
+
+// Files implements api.FileLister.
+func (t *taildir) Files(limit int) api.FileList { return t.progress.list(limit) }
+
+// LostLines estimates the lines that the source has lost, and those that the end of Run loses.
+// delivered says that all it emitted has been acknowledged since.
+func (t *taildir) LostLines(delivered bool) int64 { return t.losses.lines(delivered) }

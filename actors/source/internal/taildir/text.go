@@ -71,7 +71,7 @@ func (r *textReader) joins() bool { return r.joiner != nil || r.container != nil
 
 // next is tailFile.next with the reader's options. With flushEvent, the last whole line
 // of the file ends an event.
-func (r *textReader) next(ctx context.Context, f *tailFile, batchSize int, flush, flushEvent bool) (batch *record.Slab, cut bool, err error) {
+func (r *textReader) next(ctx context.Context, f *tailFile, batchSize int, flush, flushEvent bool) (batch *record.Slab, tooLong bool, err error) {
 	joins := r.joins()
 	r.predecessor, r.continued = nil, false
 	if joins {
@@ -107,15 +107,16 @@ func (r *textReader) next(ctx context.Context, f *tailFile, batchSize int, flush
 		}
 		last := f.pos+want == end
 		b := textBlock{textReader: r, file: f, charset: charset, raw: raw, at: skip, batch: record.NewSlab(int(want) + batching.Headroom)}
-		b.cutEvents(batchSize, last && flush, last && (flush || flushEvent))
+		b.parseEvents(batchSize, last && flush, last && (flush || flushEvent))
 		if b.used > 0 {
 			f.advance(raw[:b.used], b.batch.Len())
 			r.counters.Malformed.Add(b.malformed)
 			delete(r.waiting.events, f)
-			cut, f.split = b.cut && !f.split, b.cut
+			tooLong, f.split = b.tooLong && !f.split, b.tooLong
 		} else if last {
 			f.scanned = end
-			if r.waiting.note(f, b.rest, f.pos+int64(b.at)); r.continued {
+			r.waiting.note(f, b.rest, f.pos+int64(b.at))
+			if r.continued {
 				r.waiting.carried(r.predecessor, f)
 			}
 		}
@@ -124,7 +125,7 @@ func (r *textReader) next(ctx context.Context, f *tailFile, batchSize int, flush
 			if r.csv != nil {
 				f.markCSV(b.batch)
 			}
-			return b.batch, cut, nil
+			return b.batch, tooLong, nil
 		}
 		b.batch.Release()
 		// A file that keeps growing is never idle, so nothing else would end the wait behind a stray quote.
@@ -150,7 +151,7 @@ func (r *textReader) lineGoesOn(f *tailFile, charset *charsets.Charset, end int6
 	return true
 }
 
-// textBlock cuts bytes of a file, which begin with an event, into records.
+// textBlock splits bytes of a file, which begin with an event, into records.
 type textBlock struct {
 	*textReader
 	file    *tailFile
@@ -160,45 +161,48 @@ type textBlock struct {
 
 	at        int    // the next line
 	used      int    // the end of the last record
-	cut       bool   // that record is a piece of a line that is too long
+	tooLong   bool   // that record is a piece of a line that is too long
 	rest      []byte // the incomplete event between used and at; nil if there is none
 	malformed int64  // lines before used
 	flawed    int64  // malformed lines before at
 }
 
-// cutEvents fills the batch. With endsLine the end of raw ends a line, and with
+// parseEvents fills the batch. With endsLine the end of raw ends a line, and with
 // endsEvent an event.
-func (b *textBlock) cutEvents(batchSize int, endsLine, endsEvent bool) {
+func (b *textBlock) parseEvents(batchSize int, endsLine, endsEvent bool) {
 	b.file.starts = b.file.starts[:0]
 	if b.container != nil {
-		b.cutContainerEvents(batchSize, endsLine, endsEvent)
+		b.parseContainerEvents(batchSize, endsLine, endsEvent)
 		return
 	}
 	j := b.joiner
-	for b.batch.Len() < batchSize && b.at < len(b.raw) && !b.cut {
-		line, next, cut := b.line(endsLine)
+	for b.batch.Len() < batchSize && b.at < len(b.raw) && !b.tooLong {
+		line, next, tooLong := b.line(endsLine)
 		if next == b.at {
 			break
 		}
 		text, valid := b.decode(line)
-		if !cut {
+		if !tooLong {
 			text = bytes.TrimSuffix(text, []byte("\r"))
 		}
-		if b.predecessor != nil && !cut && b.used == 0 && !j.Pending() {
+		if b.predecessor != nil && !tooLong && b.used == 0 && !j.Pending() {
 			j.Resume(b.waiting.events[b.predecessor].body)
-			if b.continued = !j.EndsBefore(text); !b.continued {
+			b.continued = !j.EndsBefore(text)
+			if !b.continued {
 				j.Take() // it stays with its own file
 			}
 		}
-		if j != nil && (cut && j.Pending() || j.EndsBefore(text)) {
-			if b.emit(j.Take()); b.batch.Len() >= batchSize {
+		if j != nil && (tooLong && j.Pending() || j.EndsBefore(text)) {
+			b.emit(j.Take())
+			if b.batch.Len() >= batchSize {
 				return
 			}
 		}
-		if b.at, b.cut = next, cut; !valid {
+		b.at, b.tooLong = next, tooLong
+		if !valid {
 			b.flawed++
 		}
-		if j == nil || cut {
+		if j == nil || tooLong {
 			b.emit(text)
 		} else if j.Add(text) {
 			b.emit(j.Take())
@@ -214,7 +218,7 @@ func (b *textBlock) cutEvents(batchSize int, endsLine, endsEvent bool) {
 }
 
 // line finds the line at b.at, and where the next begins: at b.at if it is not complete.
-func (b *textBlock) line(endsLine bool) (line []byte, next int, cut bool) {
+func (b *textBlock) line(endsLine bool) (line []byte, next int, tooLong bool) {
 	limit := batching.LineLimit(b.file.split && b.at == 0)
 	raw := b.raw[b.at:min(len(b.raw), b.at+limit)]
 	switch n := b.indexEnd(raw, endsLine); {
@@ -242,7 +246,8 @@ func (b *textBlock) decode(line []byte) (text []byte, valid bool) {
 	if b.charset.UTF8() {
 		return line, true
 	}
-	if text, valid = b.charset.DecodeWith(b.decoded[:0], line, "\uFFFD"); cap(text) <= batching.BlockMax {
+	text, valid = b.charset.DecodeWith(b.decoded[:0], line, "\uFFFD")
+	if cap(text) <= batching.BlockMax {
 		b.decoded = text
 	}
 	return text, valid

@@ -44,9 +44,8 @@ func (r *verifier) add(f *tailFile) {
 	}
 }
 
-// verifySome continues the passes. A file that differs from what was read starts again at its next turn.
-func (t *taildir) verifySome(now time.Time) {
-	r := &t.verifier
+// step continues the passes. A file that differs from what was read starts again at its next turn.
+func (r *verifier) step(now time.Time, files *fileSet) {
 	elapsed := min(now.Sub(r.lastStep), verifyIntervalMax)
 	if len(r.queue) == 0 || elapsed < verifyIntervalMin {
 		return
@@ -60,7 +59,7 @@ func (t *taildir) verifySome(now time.Time) {
 		bytes := min(budget, v.want.Len-v.have.Len)
 		budget -= bytes
 		switch {
-		case t.hasLeft(f):
+		case files.hasLeft(f):
 		case v.stream != f.stream:
 			r.add(f)
 		case !f.reread(bytes):
@@ -71,7 +70,7 @@ func (t *taildir) verifySome(now time.Time) {
 		case v.have != v.want:
 			v.failed = true
 			f.distrust()
-			t.schedule.wake(f)
+			files.schedule.wake(f)
 		default:
 			r.add(f)
 		}
@@ -86,15 +85,4 @@ func (f *tailFile) reread(bytes int64) (ok bool) {
 		f.verify.have, ok = have, err == nil
 	})
 	return ok
-}
-
-// resumeChecksum gives f, just attached to s or a new stream, the checksum of what earlier runs have read.
-func (t *taildir) resumeChecksum(f *tailFile, s *storedStream) {
-	if s == nil {
-		s, _ = newestHeld(t.renumbered(f), f) // reading meets the same error
-	}
-	if s != nil && s.read.From+s.read.Len == f.pos {
-		f.window.All = s.read
-		f.markSent()
-	}
 }

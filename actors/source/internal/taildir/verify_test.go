@@ -25,11 +25,12 @@ func TestALargeFileIsVerifiedInSteps(t *testing.T) {
 		}
 		f := &tailFile{f: file, stream: "s"}
 		f.window.Advance(content)
-		source := &taildir{files: map[fileio.FileID]*tailFile{f.id: f}}
-		source.verifier.add(f)
+		files := &fileSet{byID: map[fileio.FileID]*tailFile{f.id: f}}
+		var v verifier
+		v.add(f)
 		steps := 0
-		for ; len(source.verifier.queue) > 0 && steps < 10; steps++ {
-			source.verifySome(source.verifier.lastStep.Add(time.Second))
+		for ; len(v.queue) > 0 && steps < 10; steps++ {
+			v.step(v.lastStep.Add(time.Second), files)
 		}
 		if steps != 2 || f.dirty != differs {
 			t.Errorf("after %d steps it is read again: %t; want 2 and %t", steps, f.dirty, differs)

@@ -1,12 +1,7 @@
 package taildir
 
 import (
-	"context"
 	"time"
-
-	"github.com/sluicehq/sluice/actors/source/api"
-	"github.com/sluicehq/sluice/actors/source/internal/batching"
-	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // waitingEvents are the multiline events at the ends of files, which may get more lines.
@@ -20,7 +15,7 @@ type waitingEvent struct {
 	body     []byte // kept in case the file is truncated
 	end      int64
 	deadline time.Time
-	expired  bool      // before its deadline; see expireQuiet
+	expired  bool      // before its deadline; see expireIdle
 	from     *tailFile // the rotated log in which it began, if any
 }
 
@@ -30,7 +25,8 @@ func (w *waitingEvents) note(f *tailFile, body []byte, end int64) {
 		return
 	}
 	e := waitingEvent{body: body, end: end, deadline: time.Now().Add(w.timeout)}
-	if w.events[f] = e; w.timeout > 0 && w.next.IsZero() {
+	w.events[f] = e
+	if w.timeout > 0 && w.next.IsZero() {
 		w.next = e.deadline
 	}
 }
@@ -68,8 +64,8 @@ func (w *waitingEvents) wakeDue(s *tailSchedule) {
 // finalTimeout replaces the timeout when the source is about to stop for good.
 const finalTimeout = 500 * time.Millisecond
 
-// expireQuiet times out the events that have not grown for finalTimeout.
-func (w *waitingEvents) expireQuiet(s *tailSchedule) {
+// expireIdle times out the events that have not grown for finalTimeout.
+func (w *waitingEvents) expireIdle(s *tailSchedule) {
 	for f, e := range w.events {
 		if grew := e.deadline.Add(-w.timeout); time.Since(grew) >= finalTimeout {
 			w.expire(f, s)
@@ -84,28 +80,4 @@ func (w *waitingEvents) expire(f *tailFile, s *tailSchedule) {
 		w.events[f] = e
 		s.wake(f)
 	}
-}
-
-// flushWaiting emits the waiting event of a file that no longer has its lines.
-func (t *taildir) flushWaiting(ctx context.Context, f *tailFile) error {
-	e, ok := t.text.waiting.events[f]
-	if !ok {
-		return nil
-	}
-	delete(t.text.waiting.events, f)
-	batch := record.NewSlab(len(e.body) + batching.Headroom)
-	if j := t.text.container; j != nil {
-		t.counters.Malformed.Add(j.AppendAll(batch, e.body))
-	} else {
-		batch.Append(e.body)
-	}
-	batch.SetTime(time.Now().UnixMilli())
-	f.starts = make([]int, batch.Len())
-	t.dress(batch, f, f.pos)
-	f.sent.at = api.Checkpoint{Stream: f.stream, Pos: uint64(e.end), Data: f.sent.at.Data}
-	f.pos = e.end
-	if err := t.sendCarried(ctx, batch, f.sent.at, e.from); err != nil || !f.kept() {
-		return err
-	}
-	return t.forgetStream(ctx, f.stream)
 }
