@@ -60,8 +60,8 @@ func isConnector(pkg string) bool {
 	return (strings.HasPrefix(name, "source/internal/") || strings.HasPrefix(name, "sink/internal/")) && !slices.Contains(notConnectors, name)
 }
 
-// One such import would link every program and test that shows a status with Iceberg, Arrow and the SQL drivers.
-func TestTheAgentAndTheAdminAPIReachNoConnector(t *testing.T) {
+// importGraph has the packages of this module that the source of each imports.
+func importGraph(t *testing.T) map[string][]string {
 	imports := map[string][]string{}
 	sources(t, func(name string, file *ast.File, _ func(ast.Node) token.Position) {
 		for _, i := range file.Imports {
@@ -71,6 +71,12 @@ func TestTheAgentAndTheAdminAPIReachNoConnector(t *testing.T) {
 			}
 		}
 	})
+	return imports
+}
+
+// One such import would link every program and test that shows a status with Iceberg, Arrow and the SQL drivers.
+func TestTheAgentAndTheAdminAPIReachNoConnector(t *testing.T) {
+	imports := importGraph(t)
 	seen := map[string]bool{}
 	var follow func(pkg, chain string)
 	follow = func(pkg, chain string) {
@@ -88,6 +94,26 @@ func TestTheAgentAndTheAdminAPIReachNoConnector(t *testing.T) {
 			t.Errorf("there is no package %s", pkg)
 		}
 		follow(pkg, pkg)
+	}
+}
+
+// A program with a Client must not link a broker, and the core must not depend on its HTTP layer.
+func TestTheAdminClientReachesNoBrokerAndTheNodeNoAdminServer(t *testing.T) {
+	imports := importGraph(t)
+	for from, refused := range map[string]string{"runtime/admin": "actors/broker", "runtime/node": "runtime/internal/adminserver"} {
+		if imports[from] == nil || imports[refused] == nil {
+			t.Errorf("there is no package %s or %s", from, refused)
+		}
+		reached := []string{from}
+		for i := 0; i < len(reached); i++ {
+			for _, imported := range imports[reached[i]] {
+				if imported == refused {
+					t.Errorf("%s reaches %s through %s", from, refused, reached[i])
+				} else if !slices.Contains(reached, imported) {
+					reached = append(reached, imported)
+				}
+			}
+		}
 	}
 }
 

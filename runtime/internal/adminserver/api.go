@@ -43,7 +43,7 @@ func (s *Server) deploy(w http.ResponseWriter, r *http.Request) {
 	}
 	if o, ok := deployOptions(w, r, s.o.Peers); ok {
 		plan, faults, err := s.o.Deployments.Apply(r.Context(), d, o)
-		conclude(w, admin.Outcome{plan, faults, s.fleet().changed(r)}, err)
+		conclude(w, admin.Outcome{Plan: plan, Faults: faults, Hosts: s.fleet().changed(r)}, err)
 	}
 }
 

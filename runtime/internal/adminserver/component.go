@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/adminserver/internal/clusterstate"
 	"github.com/sluicehq/sluice/runtime/internal/diagnostics"
@@ -102,5 +103,32 @@ func (a componentAPI) change(w http.ResponseWriter, path string, do func(g *agen
 		refuse(w, http.StatusConflict, err)
 	default:
 		conclude(w, struct{}{}, err)
+	}
+}
+
+const (
+	sourceFilesPath    = "/api/v1/component/files"
+	sourceFilesDefault = 100
+)
+
+func (a componentAPI) files(w http.ResponseWriter, r *http.Request) {
+	limit, ok := numberParameter(w, r, "limit", sourceFilesDefault, api.MaxFiles)
+	if !ok {
+		return
+	}
+	path := r.URL.Query().Get("path")
+	running, component, ok := a.agentOf(path)
+	name, isSource := strings.CutPrefix(component, "source/")
+	if !ok || !isSource {
+		conclude(w, nil, noComponent(path))
+		return
+	}
+	switch list, err := running.Components.Files(name, limit); {
+	case err != nil:
+		conclude(w, nil, noComponent(path))
+	case list == nil:
+		answer(w, http.StatusOK, admin.SourceFiles{})
+	default:
+		answer(w, http.StatusOK, admin.SourceFiles{Listed: true, FileList: *list})
 	}
 }

@@ -70,7 +70,7 @@ func (h editingHandlers) definition(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusBadRequest, errors.New("version is a number from the topology's history"))
 		return
 	}
-	auditAs(w, admin.Back{name, version})
+	auditAs(w, admin.Back{Name: name, Version: version})
 	def, version, err := h.deployments.Definition(name, version)
 	source := admin.TopologySource{Definition: def, Version: version, Revision: def.Digest()}
 	for _, f := range def.Files {
@@ -91,4 +91,11 @@ func serveExamples(w http.ResponseWriter, _ *http.Request) {
 		files[i], err = deploy.File{Name: name, Text: string(text)}, cmp.Or(err, readErr)
 	}
 	conclude(w, files, err)
+}
+
+const topologyFailuresPath = "/api/v1/topology/failures"
+
+func (s *Server) topologyFailures(w http.ResponseWriter, r *http.Request) {
+	failures, err := s.state.TopologyFailures(r.Context(), s.o.Deployments.List(), r.URL.Query().Get("name"))
+	conclude(w, failures, err)
 }

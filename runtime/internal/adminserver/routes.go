@@ -1,6 +1,7 @@
 package adminserver
 
 import (
+	_ "embed"
 	"fmt"
 	"net/http"
 	"net/http/pprof"
@@ -124,4 +125,15 @@ func (s *Server) peerRoutes() http.Handler {
 			api.ServeHTTP(w, r)
 		}
 	})
+}
+
+// openAPI is generated from the route descriptions; see reference_openapi_test.go.
+//
+//go:embed openapi.json
+var openAPI []byte
+
+func serveOpenAPI(w http.ResponseWriter, _ *http.Request) {
+	limitWrite(w)
+	w.Header().Set("Content-Type", "application/json")
+	_, _ = w.Write(openAPI) // an error means that the client has gone
 }

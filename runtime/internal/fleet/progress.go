@@ -138,7 +138,7 @@ func (p *progress) check(h *admin.FleetHost) {
 }
 
 func (p *progress) skip(host, reason string) {
-	p.skipped = append(p.skipped, admin.SkippedHost{host, reason})
+	p.skipped = append(p.skipped, admin.SkippedHost{Name: host, Reason: reason})
 }
 
 // settle applies the rules that depend on all hosts, such as the failure budget.

@@ -127,9 +127,9 @@ func TestEphemeralHostsGetTimeToReturnAfterTheirNodeRestarts(t *testing.T) {
 
 func TestARollbackSumsWhatOnlyTheBadVersionFilteredOut(t *testing.T) {
 	hosts := make([]admin.FleetHost, 3)
-	hosts[0].Filtered = []admin.HostFiltered{{"t", 2, 30}, {"other", 2, 500}}
-	hosts[1].Filtered = []admin.HostFiltered{{"t", 2, 4}}
-	hosts[2].Filtered = []admin.HostFiltered{{"t", 1, 600}}
+	hosts[0].Filtered = []admin.HostFiltered{{Topology: "t", Version: 2, Events: 30}, {Topology: "other", Version: 2, Events: 500}}
+	hosts[1].Filtered = []admin.HostFiltered{{Topology: "t", Version: 2, Events: 4}}
+	hosts[2].Filtered = []admin.HostFiltered{{Topology: "t", Version: 1, Events: 600}}
 	for name, r := range map[string]rollout{
 		"automatic": {FleetRollout: admin.FleetRollout{Topology: "t", Version: 2, Previous: 1, State: RollingBack}},
 		"by hand":   {FleetRollout: admin.FleetRollout{Topology: "t", Version: 3, Previous: 2}, Revert: true},

@@ -48,7 +48,7 @@ func (r *refusals) note(l login, reason string, now time.Time) {
 		r.byName = map[string]refusal{}
 	}
 	if _, known := r.byName[l.name]; known || len(r.byName) < maxRefusals && CheckHostName(l.name) == nil {
-		r.byName[l.name] = refusal{admin.RefusedHost{l.name, l.address, reason}, now}
+		r.byName[l.name] = refusal{admin.RefusedHost{Name: l.name, Address: l.address, Reason: reason}, now}
 	}
 }
 

@@ -77,7 +77,10 @@ func ACLs(ctx context.Context, c *kgo.Client, q paging.Query, resourceType strin
 	var all []admin.ACL
 	for _, r := range resp.Resources {
 		for _, a := range r.ACLs {
-			all = append(all, admin.ACL{r.ResourceType.String(), r.ResourceName, r.ResourcePatternType.String(), a.Principal, a.Host, a.Operation.String(), a.PermissionType.String()})
+			all = append(all, admin.ACL{
+				Type: r.ResourceType.String(), Name: r.ResourceName, Pattern: r.ResourcePatternType.String(),
+				Principal: a.Principal, Host: a.Host, Operation: a.Operation.String(), Permission: a.PermissionType.String(),
+			})
 		}
 	}
 	page := paging.Select(all, q, func(a admin.ACL) bool { return q.Matches(a.Principal, a.Name, a.Host, a.Operation, a.Permission) }, ACLOrders)

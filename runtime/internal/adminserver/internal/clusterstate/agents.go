@@ -37,7 +37,7 @@ func describeAgents(local Local, now time.Time) (agents []admin.AgentState, fail
 			restarted := p.State == agent.Running && p.Restarts > 0 && p.Failure != ""
 			if restarted && !period.RestartNotice.FiredOnceIf(now.Sub(p.Since) >= period.RestartNotice.Duration(), p.Since) {
 				reason := restartNotice + fmt.Sprintf("%s; last failure: %s", plural.Count(p.Restarts, "time"), p.Failure)
-				failures = append(failures, admin.Failure{Condition: admin.Condition{admin.HealthWarning, reason}, Path: c.Path, Since: p.Since})
+				failures = append(failures, admin.Failure{Condition: admin.Condition{Health: admin.HealthWarning, Reason: reason}, Path: c.Path, Since: p.Since})
 			}
 		}
 		for _, s := range status.Sources {

@@ -43,7 +43,7 @@ func (c *Collector) Component(ctx context.Context, topology, path string, local 
 func addInstance(v *admin.ComponentView, a *admin.AgentState, path string) {
 	if at := slices.IndexFunc(a.Components, func(c admin.ComponentState) bool { return c.Path == path }); at >= 0 {
 		c := &a.Components[at]
-		v.Instances = append(v.Instances, admin.ComponentInstance{*c, a.Node, backlog(a, c)})
+		v.Instances = append(v.Instances, admin.ComponentInstance{ComponentState: *c, Node: a.Node, Backlog: backlog(a, c)})
 		addComponent(&v.Sum.ComponentState, c)
 		v.Sum.Backlog += backlog(a, c)
 	}

@@ -133,7 +133,7 @@ func (g *grouper) addHost(h *admin.FleetHost, edge edgeAgents) {
 	explained := false // whether h.Reason is one of its problems
 	if h.State == admin.HostConnected {
 		for _, p := range h.Problems {
-			c := admin.Condition{admin.HealthWarning, p.Reason}
+			c := admin.Condition{Health: admin.HealthWarning, Reason: p.Reason}
 			if p.Error {
 				c.Health = admin.HealthError
 			}
@@ -142,7 +142,7 @@ func (g *grouper) addHost(h *admin.FleetHost, edge edgeAgents) {
 		}
 	}
 	if !explained {
-		g.add(all, h.Name, "host", admin.Condition{admin.Health(h.Health), h.Reason})
+		g.add(all, h.Name, "host", admin.Condition{Health: admin.Health(h.Health), Reason: h.Reason})
 	}
 }
 
@@ -154,7 +154,7 @@ func (g *grouper) sorted() []admin.TopologyFailures {
 	all := []admin.TopologyFailures{}
 	for name, groups := range byTopology {
 		slices.SortFunc(groups, worstFirst)
-		all = append(all, admin.TopologyFailures{name, firstOf(groups, groupsMax), max(len(groups)-groupsMax, 0)})
+		all = append(all, admin.TopologyFailures{Topology: name, Failures: firstOf(groups, groupsMax), Omitted: max(len(groups)-groupsMax, 0)})
 	}
 	slices.SortFunc(all, func(a, b admin.TopologyFailures) int {
 		return cmp.Or(worstFirst(a.Failures[0], b.Failures[0]), cmp.Compare(a.Topology, b.Topology))

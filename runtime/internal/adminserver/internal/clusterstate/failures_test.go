@@ -30,10 +30,10 @@ func failingHost(name string, problems ...admin.HostProblem) admin.FleetHost {
 
 func TestFailuresAreGroupedByReasonAndTheWorstComeFirst(t *testing.T) {
 	s := &Snapshot{Nodes: []admin.NodeState{{Name: "n1", Reporting: true}, {Name: "n2", Reporting: true}, {Name: "n3"}}}
-	s.addInstance("n1", "avro", "", admin.Failure{Condition: admin.Condition{admin.HealthError, "dial 10.0.0.1:4141: refused"}, Path: "agent/a/sink/k"})
-	s.addInstance("n2", "avro", "", admin.Failure{Condition: admin.Condition{admin.HealthError, "dial 10.0.0.2:4141: refused"}, Path: "agent/a/sink/k"},
-		admin.Failure{Condition: admin.Condition{admin.HealthWarning, "no business of a topology"}, Path: "node"})
-	s.Failures = append(s.Failures, admin.Failure{Condition: admin.Condition{admin.HealthError, "node n3 is down"}, Subject: "node:n3", Node: "n3"})
+	s.addInstance("n1", "avro", "", admin.Failure{Condition: admin.Condition{Health: admin.HealthError, Reason: "dial 10.0.0.1:4141: refused"}, Path: "agent/a/sink/k"})
+	s.addInstance("n2", "avro", "", admin.Failure{Condition: admin.Condition{Health: admin.HealthError, Reason: "dial 10.0.0.2:4141: refused"}, Path: "agent/a/sink/k"},
+		admin.Failure{Condition: admin.Condition{Health: admin.HealthWarning, Reason: "no business of a topology"}, Path: "node"})
+	s.Failures = append(s.Failures, admin.Failure{Condition: admin.Condition{Health: admin.HealthError, Reason: "node n3 is down"}, Subject: "node:n3", Node: "n3"})
 	deployed := []deploy.Deployed{
 		{Name: "t", Nodes: map[string][]deploy.Host{"a": {{Name: "n1"}, {Name: "n2"}, {Name: "n3"}}}},
 		{Name: "web", Selectors: map[string]string{"w": "role=web"}},

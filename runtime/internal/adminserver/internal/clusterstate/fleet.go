@@ -47,13 +47,13 @@ func HostReport(local Local) (r fleet.Report) {
 func edgeAgent(sum fleet.Agent) admin.AgentState {
 	prefix := "fleet/" + sum.Topology + ":"
 	a := admin.AgentState{
-		Condition: admin.Condition{admin.Health(sum.Health), sum.Reason}, ID: prefix + "agent/" + sum.Name, Name: sum.Name, Topology: sum.Topology, State: sum.State,
+		Condition: admin.Condition{Health: admin.Health(sum.Health), Reason: sum.Reason}, ID: prefix + "agent/" + sum.Name, Name: sum.Name, Topology: sum.Topology, State: sum.State,
 		Ledger: sum.Ledger, Components: make([]admin.ComponentState, 0, len(sum.Components)), Instances: sum.Hosts, Hosts: sum.Hosts, FailingHosts: sum.FailingHosts, SampleHost: sum.SampleHost,
 	}
 	for _, c := range sum.Components {
 		path := "agent/" + a.Name + "/" + c.Category + "/" + c.Name
 		a.Components = append(a.Components, admin.ComponentState{
-			Condition: admin.Condition{admin.Health(c.Health), c.Reason}, ID: prefix + path, Path: path, Category: c.Category, Name: c.Name, Kind: c.Kind, State: c.State,
+			Condition: admin.Condition{Health: admin.Health(c.Health), Reason: c.Reason}, ID: prefix + path, Path: path, Category: c.Category, Name: c.Name, Kind: c.Kind, State: c.State,
 			Restarts: c.Restarts, In: c.In, Out: c.Out, InRate: c.InRate, OutRate: c.OutRate, Dropped: c.Dropped, DeadLetters: c.DeadLetters,
 			Size: c.Size, Capacity: c.Capacity, Fill: c.Fill, OldestSeconds: c.OldestSeconds, Channels: c.Channels, Topics: c.Topics,
 			Errors: c.Errors, Paused: c.Paused, Blocked: c.Blocked, Unhealthy: c.Unhealthy, UnreadBytes: c.UnreadBytes,
@@ -75,7 +75,7 @@ func hostAgent(reported fleet.Agent) *admin.AgentState {
 
 func (s *Snapshot) addFleet(f fleet.View) {
 	for _, h := range f.Refused[:min(len(f.Refused), hostFailuresMax)] {
-		s.Failures = append(s.Failures, admin.Failure{Condition: admin.Condition{admin.HealthWarning, "host " + h.Name + " is refused: " + h.Reason}, Subject: clusterID})
+		s.Failures = append(s.Failures, admin.Failure{Condition: admin.Condition{Health: admin.HealthWarning, Reason: "host " + h.Name + " is refused: " + h.Reason}, Subject: clusterID})
 	}
 	if len(f.Hosts) == 0 {
 		return
@@ -89,9 +89,9 @@ func (s *Snapshot) addFleet(f fleet.View) {
 	for i, h := range unwell {
 		if i == hostFailuresMax {
 			reason := plural.Irregular(len(unwell)-i, "more host needs", "more hosts need") + " attention; see sluice fleet list"
-			s.Failures = append(s.Failures, admin.Failure{Condition: admin.Condition{admin.Health(h.Health), reason}, Subject: clusterID})
+			s.Failures = append(s.Failures, admin.Failure{Condition: admin.Condition{Health: admin.Health(h.Health), Reason: reason}, Subject: clusterID})
 			break
 		}
-		s.Failures = append(s.Failures, admin.Failure{Condition: admin.Condition{admin.Health(h.Health), h.Reason}, Subject: "host:" + h.Name, Node: h.Name})
+		s.Failures = append(s.Failures, admin.Failure{Condition: admin.Condition{Health: admin.Health(h.Health), Reason: h.Reason}, Subject: "host:" + h.Name, Node: h.Name})
 	}
 }

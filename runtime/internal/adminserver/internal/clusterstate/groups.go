@@ -49,7 +49,7 @@ func (j *join) addGroups() {
 		if last := &j.previous.Groups[i]; coordinatorOf(last.Name) == nil {
 			g := *last
 			g.NotReady = false
-			g.Offsets, g.Condition = slices.Clone(g.Offsets), admin.Condition{admin.HealthWarning, "its coordinator does not answer; these are the last known offsets"}
+			g.Offsets, g.Condition = slices.Clone(g.Offsets), admin.Condition{Health: admin.HealthWarning, Reason: "its coordinator does not answer; these are the last known offsets"}
 			j.s.Groups = append(j.s.Groups, g)
 		}
 	}

@@ -81,10 +81,10 @@ func (j *join) describeBroker(n *admin.NodeState) {
 // silence explains a missing report.
 func (j *join) silence(a answer) admin.Condition {
 	if a.Up && errors.Is(a.err, peerhttp.ErrUnreachable) {
-		return admin.Condition{admin.HealthWarning, a.err.Error()}
+		return admin.Condition{Health: admin.HealthWarning, Reason: a.err.Error()}
 	}
 	if a.Up {
-		return admin.Condition{admin.HealthWarning, fmt.Sprintf("no figures from node %s: %v", a.Name, a.err)}
+		return admin.Condition{Health: admin.HealthWarning, Reason: fmt.Sprintf("no figures from node %s: %v", a.Name, a.err)}
 	}
 	reason := fmt.Sprintf("node %s is down, or cut off from this node", a.Name)
 	if j.image != nil {
@@ -96,7 +96,7 @@ func (j *join) silence(a answer) admin.Condition {
 			reason += "; agents assigned to it: " + plural.Some(agents, namedMax)
 		}
 	}
-	return admin.Condition{admin.HealthError, reason}
+	return admin.Condition{Health: admin.HealthError, Reason: reason}
 }
 
 func (j *join) addController() {
@@ -124,7 +124,7 @@ func (j *join) node(number int32) *admin.NodeState {
 }
 
 func (j *join) fail(h admin.Health, reason string) {
-	j.s.Failures = append(j.s.Failures, admin.Failure{Condition: admin.Condition{h, reason}, Subject: clusterID})
+	j.s.Failures = append(j.s.Failures, admin.Failure{Condition: admin.Condition{Health: h, Reason: reason}, Subject: clusterID})
 }
 
 // namedMax is how many names a reason lists.

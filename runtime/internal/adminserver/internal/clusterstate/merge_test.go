@@ -21,7 +21,7 @@ func (s *Snapshot) addInstance(node, kind, topic string, failures ...admin.Failu
 
 func TestMergeSumsRatesAndKeepsTheWorstState(t *testing.T) {
 	s := &Snapshot{Topics: []Topic{{TopicState: admin.TopicState{ID: "topic:x", Name: "x"}}, {TopicState: admin.TopicState{ID: "topic:y", Name: "y"}}}}
-	refused := admin.Failure{Condition: admin.Condition{admin.HealthError, "refused"}, Path: "agent/a/sink/k"}
+	refused := admin.Failure{Condition: admin.Condition{Health: admin.HealthError, Reason: "refused"}, Path: "agent/a/sink/k"}
 	s.addInstance("n1", "kafka", "x", refused)
 	s.addInstance("n2", "kafka", "x")
 	s.addInstance("n3", "kafka", "y", refused)
@@ -32,7 +32,7 @@ func TestMergeSumsRatesAndKeepsTheWorstState(t *testing.T) {
 	if len(o.Agents) != 2 || a.Instances != 3 || k.Unhealthy != 2 || k.Condition != refused.Condition || k.OutRate != 30 {
 		t.Errorf("got the agents %+v", o.Agents)
 	}
-	if want := []admin.FlowEdge{{k.ID, "topic:x", 20, "x", 0}, {k.ID, "topic:y", 10, "y", 0}}; !slices.Equal(o.Edges, want) {
+	if want := []admin.FlowEdge{{From: k.ID, To: "topic:x", Rate: 20, Topic: "x", Lag: 0}, {From: k.ID, To: "topic:y", Rate: 10, Topic: "y", Lag: 0}}; !slices.Equal(o.Edges, want) {
 		t.Errorf("got the edges %v, want %v", o.Edges, want)
 	}
 	if len(o.Failures) != 1 || o.Failures[0].Others != 1 || o.Totals.Failures != 1 {

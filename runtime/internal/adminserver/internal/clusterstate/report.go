@@ -83,7 +83,7 @@ func (r *report) addPartitions(catalog *broker.Catalog) {
 				p.End, p.LiveBytes = int64(ref.HighWatermark()), ref.Size()
 				p.Gaps = ref.Gaps(0, deadline)
 				usage := ref.Tier().Usage()
-				p.Tier = admin.TierBytes{usage.TieredBytes, usage.UploadLagBytes}
+				p.Tier = admin.TierBytes{TieredBytes: usage.TieredBytes, UploadLagBytes: usage.UploadLagBytes}
 				p.LiveBytes = max(p.LiveBytes, usage.TieredBytes+usage.UploadLagBytes)
 				topic.Led = append(topic.Led, p)
 			case t.Partitions[i].Target != nil:

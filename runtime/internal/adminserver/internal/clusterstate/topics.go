@@ -96,14 +96,14 @@ func (j *join) sumUp(t *Topic) {
 		}
 		j.countOnNodes(p)
 		if p.Target != nil {
-			j.s.Moves = append(j.s.Moves, admin.MoveState{t.Name, p.Index, p.Replicas, p.Target, p.Bytes, j.progress(t, p)})
+			j.s.Moves = append(j.s.Moves, admin.MoveState{Topic: t.Name, Partition: p.Index, From: p.Replicas, To: p.Target, Bytes: p.Bytes, Progress: j.progress(t, p)})
 		}
 	}
 	switch t.Health = admin.HealthOK; {
 	case t.Offline > 0:
-		t.Condition = admin.Condition{admin.HealthError, fmt.Sprintf("no leader for %d of %d partitions", t.Offline, len(t.Partitions))}
+		t.Condition = admin.Condition{Health: admin.HealthError, Reason: fmt.Sprintf("no leader for %d of %d partitions", t.Offline, len(t.Partitions))}
 	case t.UnderReplicated > 0:
-		t.Condition = admin.Condition{admin.HealthWarning, fmt.Sprintf("%d of %d partitions under-replicated", t.UnderReplicated, len(t.Partitions))}
+		t.Condition = admin.Condition{Health: admin.HealthWarning, Reason: fmt.Sprintf("%d of %d partitions under-replicated", t.UnderReplicated, len(t.Partitions))}
 	}
 }
 

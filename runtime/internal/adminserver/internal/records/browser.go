@@ -174,7 +174,7 @@ func (s *scan) pageOf(ctx context.Context, t *topic, places []int64) *admin.Reco
 	for i, r := range s.readers {
 		from, to := min(r.origin, s.resume(r)), max(r.origin, s.resume(r))
 		if r.err != nil {
-			page.Unavailable = append(page.Unavailable, admin.UnavailablePartition{r.index, reasonOf(r.err)})
+			page.Unavailable = append(page.Unavailable, admin.UnavailablePartition{Partition: r.index, Reason: reasonOf(r.err)})
 		}
 		if r.err != nil && from == to { // it is tried again from the same place
 			low.offsets, high.offsets = append(low.offsets, places[i]), append(high.offsets, places[i])

@@ -36,7 +36,7 @@ func (s sizes) copyOf(r *filter.Record) (to admin.Record, memory int) {
 			key = strings.ToValidUTF8(key[:s.header], "") + "…"
 		}
 		memory += recordOverhead + len(key)
-		to.Headers = append(to.Headers, admin.RecordHeader{key, keep(h.Value, s.header)})
+		to.Headers = append(to.Headers, admin.RecordHeader{Key: key, Value: keep(h.Value, s.header)})
 	}
 	return to, memory
 }
