@@ -22,7 +22,7 @@ type difference struct {
 	sluice string // continues "sluice"
 	// restored says that --compat flume gives Flume's behaviour.
 	restored bool
-	// newSinksOnly limits that to sinks that no earlier release has run.
+	// newSinksOnly limits that to sinks whose store has not recorded flat paths.
 	newSinksOnly bool
 	// remedy is another way to get Flume's result, if there is one.
 	remedy string

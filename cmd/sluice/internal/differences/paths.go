@@ -30,7 +30,7 @@ func ofPaths() []difference {
 		},
 		{
 			kinds:  "hdfs",
-			when:   "a slash in a header, with `pathHeaderAllowSlash = false` or a store in which an earlier release ran this sink",
+			when:   "a slash in a header, with `pathHeaderAllowSlash = false` or " + flatPathStore,
 			flume:  "make folders",
 			sluice: "writes `_`",
 			remedy: "set `pathHeaderAllowSlash = true`",

@@ -56,7 +56,7 @@ func (p *pacer) next(u usage, now time.Time) (percent int, changed bool) {
 // two minutes, so an idle process would keep what its last burst needed.
 type releaser struct {
 	allocated int64 // at the last look
-	resident  int64 // after the last release
+	resident  int64 // after memory was last returned
 	swept     int64 // since then
 	again     int   // quiet looks until the second release; 0: none is planned
 }
