@@ -1,7 +1,9 @@
 package channel
 
 import (
+	"crypto/rand"
 	"fmt"
+	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -180,4 +182,33 @@ func restore(s *Spec) (*channelstate.Queue, error) {
 		return nil, fmt.Errorf("read channel %s: %w", s.Name, err)
 	}
 	return channelstate.Restore(first, next, settled, batches), nil
+}
+
+// newOrigin names the sequence in which a channel's positions count: see Lease.Origin.
+// A log's positions last as long as its store, and those in memory as long as the Spec.
+func newOrigin(spec *Spec) string {
+	if spec.Log == nil || spec.Store == nil {
+		return "memory/" + rand.Text()
+	}
+	agent, name := spec.stateNames()
+	return "store/" + spec.Store.ID() + "/" + strconv.Quote(agent) + "/" + strconv.Quote(name)
+}
+
+// compressMin is the size below which a codec's own header eats what it saves.
+const compressMin = 256
+
+// Append encodes batch for the channel's log. The payload is a buffer of record.GetBuffer.
+//
+// A large batch is never compressed: a restart knows only the stored size, and must find
+// it large. That also bounds what a read decompresses.
+func (spec *Spec) Append(batch *record.Slab) (persistence.Append, error) {
+	size, codec := batch.EncodedSize(), spec.Compression
+	if size < compressMin || size >= largeBatch {
+		codec = record.None
+	}
+	payload, err := batch.Encode(record.GetBuffer(size), codec)
+	if err == nil && len(payload) > size {
+		payload, err = batch.Encode(payload[:0], record.None)
+	}
+	return persistence.Append{Log: spec.Log, Count: batch.Len(), Payload: payload, MaxTime: batch.Time(), Summed: true}, err
 }

@@ -52,7 +52,7 @@ func (a *Actor) Receive(ctx actor.Context) {
 	case runloop.Ended:
 		a.ended(ctx, m)
 	case finish.FlushLines:
-		if f, ok := a.source.(lineFlusher); ok {
+		if f, ok := a.source.(finish.LineFlusher); ok {
 			f.FlushLines()
 		}
 	case Halt:

@@ -3,15 +3,19 @@ package source
 import (
 	"context"
 	"errors"
+	"math"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"golang.org/x/time/rate"
 
+	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/internal/finish"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/interceptor"
+	"github.com/sluicehq/sluice/actors/source/internal/batching"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -222,3 +226,17 @@ func (e *emitter) refuse(shares []share) {
 	e.ledger.refuse(shares)
 	drain(shares)
 }
+
+var _ batching.Limiter = (*emitter)(nil)
+
+// BatchLimit implements batching.Limiter.
+func (e *emitter) BatchLimit() int {
+	limit := math.MaxInt
+	for _, c := range e.Channels {
+		limit = min(limit, c.Capacity())
+	}
+	return limit
+}
+
+// Durable implements batching.Durability.
+func (e *emitter) Durable() bool { return slices.ContainsFunc(e.Channels, channel.Ref.Durable) }

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/sluicehq/sluice/actors/channel"
+	"github.com/sluicehq/sluice/actors/internal/finish"
 	"github.com/sluicehq/sluice/actors/internal/jvm"
 	"github.com/sluicehq/sluice/actors/internal/runloop"
 	"github.com/sluicehq/sluice/actors/source/api"
@@ -65,10 +66,10 @@ type Spec struct {
 	runs       runloop.History
 	opened     chan struct{} // closed when the first run listens, or needs not, or has ended
 	opening    sync.Once
-	halted     atomic.Bool                // it was asked to halt
-	watched    atomic.Pointer[watched]    // the running source, if it reports its own trouble
-	lastLoser  atomic.Pointer[lineLoser]  // outlasts its run
-	lister     atomic.Pointer[fileLister] // likewise, if it lists its files
+	halted     atomic.Bool                      // it was asked to halt
+	watched    atomic.Pointer[watched]          // the running source, if it reports its own trouble
+	lastLoser  atomic.Pointer[finish.LineLoser] // outlasts its run
+	lister     atomic.Pointer[fileLister]       // likewise, if it lists its files
 
 	remoteWait remoteWait
 

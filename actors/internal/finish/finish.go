@@ -70,3 +70,20 @@ func hasMemory() bool {
 // FlushLines is a message to a source that will never run again. It then emits the last line of
 // each file that has stopped growing, without waiting for its newline.
 type FlushLines struct{}
+
+// Poller is a source of files that otherwise waits for timers.
+type Poller interface {
+	// PollNow is called concurrently with Run, and must not block.
+	PollNow()
+}
+
+// LineFlusher is a source that acts on FlushLines.
+type LineFlusher interface {
+	// FlushLines is called concurrently with Run, and must not block.
+	FlushLines()
+}
+
+// LineLoser is a source whose files may vanish before they are delivered.
+type LineLoser interface {
+	LostLines(drained bool) int64
+}

@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/internal/finish"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/actors/source/internal/deserializer"
@@ -294,6 +295,8 @@ func (s *spooldir) canary() error {
 	_, err = f.WriteString("may files be made and deleted here?\n")
 	return errors.Join(err, f.Close(), os.Remove(f.Name()))
 }
+
+var _ finish.Poller = (*spooldir)(nil)
 
 // PollNow ends the current or the next pollDelay; see source.Ref.
 func (s *spooldir) PollNow() { task.Notify(s.pollNow) }

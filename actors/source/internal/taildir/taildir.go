@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/internal/finish"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
@@ -68,6 +69,12 @@ type taildir struct {
 	// Requests of other goroutines, which wait takes up.
 	pollNow, flushLines chan struct{}
 }
+
+var (
+	_ finish.LineFlusher = (*taildir)(nil)
+	_ finish.LineLoser   = (*taildir)(nil)
+	_ finish.Poller      = (*taildir)(nil)
+)
 
 // New checks the settings and, unless it only validates, loads the stored positions.
 func New(settings topologies.Settings, env api.Env) (api.Source, error) {
