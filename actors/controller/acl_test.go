@@ -96,7 +96,7 @@ func TestInitialUsersAreTakenOnce(t *testing.T) {
 	}
 	m.decide(initial, Input{})
 	if c, _ := m.now().Users().Credential("bob", "SCRAM-SHA-256"); string(c.Salt) != "own" || !slices.Equal(m.now().Users().Names(), []string{"bob"}) {
-		t.Errorf("users %q, bob's salt %q", m.now().Users(), c.Salt)
+		t.Errorf("users %q, bob's salt %q", m.now().Users().Names(), c.Salt)
 	}
 	if err := m.decide(remove, Input{})[0].Err; !errors.Is(err, kerr.ResourceNotFound) {
 		t.Errorf("deleting twice: %v", err)

@@ -433,7 +433,7 @@ func recordText(r Record) string {
 	case offsetKeyVersion:
 		var k kmsg.OffsetCommitKey
 		var v kmsg.OffsetCommitValue
-		if k.ReadFrom(r.Key) != nil || r.Value != nil && v.ReadFrom(r.Value) != nil {
+		if k.ReadFrom(r.Key) != nil || r.Value != nil && readOffsetValue(&v, r.Value) != nil {
 			return "unreadable"
 		}
 		if r.Value == nil {
