@@ -23,7 +23,7 @@ type Log interface {
 	ReadBatches(from, to record.Offset, max int, buf []byte) ([]byte, error)
 }
 
-// Checker decides whether a leader appends a batch. It lasts for one life of the actor.
+// Checker decides whether a leader appends a batch. It lasts for one incarnation of the actor.
 //
 //   - A batch that it admits is in the Table when Check returns, so the next is checked against it.
 //   - No transaction that began before an offset gap gets more records.
@@ -34,7 +34,7 @@ type Checker struct {
 	StoredAt  func(record.Offset) int64 // see partitionlog.Index
 	Expiry    func() time.Duration      // producer.id.expiration.ms; nil: unlimited
 
-	// LastGapEnd is 0 without a gap. It includes the holes of a repair, and the gaps of earlier releases.
+	// LastGapEnd is 0 without a gap. It counts every gap of the log, also the holes of a repair.
 	LastGapEnd func() record.Offset
 	// GapKnownAt is a time, in ms since the epoch, at which the log had all its gaps.
 	GapKnownAt int64

@@ -10,7 +10,6 @@ import (
 // Inquiry is the origin of a coordinator's question whether a partition has all records of a
 // transaction. The question is a marker that is never written. It is answered like a duplicate, with
 // the transaction's first offset or -1, or refused with ErrTxnState if records may be lost.
-// Earlier releases refuse it with ErrInvalid.
 const Inquiry partitionlog.Origin = 64
 
 // NewInquiry asks about a transaction that began ageMillis ago. An age needs no common clock.

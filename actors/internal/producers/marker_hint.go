@@ -9,7 +9,7 @@ import (
 // MarkerHint is what a coordinator knows besides the marker. It lets a partition tell, after a loss,
 // which transaction a commit marker ends, although its producer keeps one epoch for many.
 //
-// A hint travels in the two header fields that a leader overwrites, so earlier releases ignore it.
+// A hint travels in the two header fields that a leader overwrites, so it never reaches the log.
 type MarkerHint struct {
 	// LastAbort is the epoch's last abort marker in the partition.
 	LastAbort Abort
