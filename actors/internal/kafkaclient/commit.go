@@ -73,8 +73,8 @@ func (m *committer) init(group, file string, state State, log *slog.Logger) {
 	}
 	if seenMs > 0 {
 		m.lastSeen = time.UnixMilli(seenMs)
-	} else if info, err := os.Stat(file); err == nil { // of an earlier release
-		m.lastSeen = info.ModTime()
+	} else {
+		m.lastSeen = undatedLastSeen(file)
 	}
 }
 

@@ -45,7 +45,7 @@ func (c commitment) changeTo(now groupState, checkpoint int64) groupChange {
 		return otherGroup
 	case c.Overridden:
 		return offsetMoved
-	case now.offset == none && c.Before == none: // or it is deleted, or a new one after a release that recorded no group
+	case now.offset == none && c.Before == none: // or it is deleted, or a new one and c names no group; see upgrade.go
 		return offsetMissing
 	case now.offset == c.Before || now.offset == c.Now: // also in a cluster that has taken the group over
 		return unchanged

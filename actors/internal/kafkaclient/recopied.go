@@ -3,6 +3,7 @@ package kafkaclient
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 
@@ -16,57 +17,57 @@ import (
 
 // A topic that a link copies again keeps its id, and its records can have other offsets. No error tells of it.
 
+// relocation is a position whose place in the present copy has yet to be decided.
+type relocation struct {
+	topiccopy.Relocation
+	// from is the position, with the Copy that it is moving to.
+	from Position
+}
+
 // relocated is where reading continues in the present copy of a partition.
 type relocated struct {
 	at      Position
 	repeats bool
-	check   check
-	anchor  topiccopy.Anchor
 	// reused says that the source has lost records, so that its groups' offsets may be too high as well.
 	reused bool
 }
 
-// check is what the present copy must show for a position to hold.
-type check int
-
-const (
-	// noOtherRecord: if it has a record just before the position, that is the one that was read.
-	noOtherRecord check = iota
-	// sameRecord: it must have that record, since its source may have reused offsets and leader epochs.
-	sameRecord
-	// noEarlierEpoch is for a checkpoint that names no copy, where no other copy is on record either.
-	// A promotion raises the leader epoch, and its copy back does not.
-	noEarlierEpoch
-	// sameAnchor is for a position that a topiccopy.Shift has given: the copy must have its last record.
-	sameAnchor
-)
-
 // relocate returns false if at is known to lie in the present copy. live says that it is not a checkpoint.
-func relocate(at Position, partition int32, now topiccopy.Copy, live bool) (relocated, bool) {
-	created := at.Copy
-	if created == 0 && !live { // of an earlier release
-		created = now.First()
-		if created != 0 && created == now.Created && at.Offset > 0 && at.Epoch > 0 {
-			at.Copy = created
-			return relocated{at: at, check: noEarlierEpoch}, true
-		}
+func relocate(at Position, partition int32, now topiccopy.Copy, live bool) (relocation, bool) {
+	if at.Offset == none || at.Copy == 0 && live { // noteCopy gives the latter its copy
+		return relocation{}, false
 	}
-	if at.Offset == none || created == 0 || !now.Replaces(created) {
-		return relocated{}, false
+	p := topiccopy.Position{Offset: at.Offset, Copy: at.Copy, ChecksEpoch: true, Unlabeled: unlabeled(at)}
+	if at.Sum != 0 {
+		p.Last = topiccopy.Delivered{Offset: at.Offset - 1, Epoch: at.Epoch, Is: func(r *kgo.Record) bool { return at.After(r) == at }}
 	}
-	at.Copy = now.Created
-	shift, promoted := now.ShiftOf(created, partition)
-	if !promoted && now.AgainFor(created) {
-		return relocated{at: at, check: sameRecord}, true
-	} else if !promoted {
-		return relocated{at: at, check: noOtherRecord}, true
+	r, needed := now.Relocate(p, partition)
+	from := at
+	from.Copy = now.Created
+	return relocation{r, from}, needed
+}
+
+// expected is where reading continues if the copy bears the position out.
+func (r relocation) expected() Position {
+	if r.Presumed || !r.Promoted {
+		return r.from
 	}
-	low, high := shift.Bounds(at.Offset)
-	start := shift.StartAt(low, low == high && at.Offset <= shift.End)
-	if shift.Last.End > 0 { // the markers and aborted records after it may have given way to others
-		start.Offset = min(start.Offset, shift.Last.End)
+	offset := r.Shifted().Offset
+	return r.from.at(min(offset, cmp.Or(r.Shift.Last.End, offset)), none)
+}
+
+// decide returns false if the position proves to lie in the present copy. It fails with errUnread.
+func (r relocation) decide(log *probedLog) (relocated, bool, error) {
+	outcome, err := r.Decide(log, log.start, log.end)
+	// The client cannot skip a range, so it reads that again.
+	to := relocated{at: r.from, repeats: outcome.Repeats || outcome.SkipTo > 0, reused: r.Shift.Reused}
+	if r.Promoted || outcome.Unconfirmed { // the epoch is that of the earlier copy, and would look like a truncation
+		to.at = r.from.at(outcome.Offset, none)
 	}
-	return relocated{at: at.at(start.Offset, none), repeats: start.Repeats || start.SkipTo > 0, check: sameAnchor, anchor: shift.Last, reused: shift.Reused}, true
+	if outcome.Unconfirmed {
+		to.reused = !r.Presumed && (r.Again || r.Promoted) && log.contradicts()
+	}
+	return to, !r.Presumed || outcome.Unconfirmed, err
 }
 
 // describeAssigned returns the histories of newly assigned topics. It fails while one is unknown
@@ -106,15 +107,16 @@ func (c *Consumer) describeAssigned(ctx context.Context, assigned map[string]map
 func (c *Consumer) awaitCopies(ctx context.Context, assigned map[string]map[int32]kgo.Offset, cluster clusterInfo, histories map[string]scaling.History) (map[Partition]relocated, error) {
 	defer c.health.clear(wholeCopy)
 	for {
-		moves := c.relocations(assigned, cluster, histories)
-		if len(moves) == 0 {
-			return moves, nil
+		pending := c.relocations(assigned, cluster, histories)
+		if len(pending) == 0 {
+			return nil, nil
 		}
-		err := c.checkCopied(ctx, moves, histories)
+		moves, err := c.decideAll(ctx, pending, histories)
 		if err == nil {
 			return moves, nil
 		}
-		if c.health.failForGood(wholeCopy, err); !backoff.Sleep(ctx, probeEveryFailing) {
+		c.health.failForGood(wholeCopy, err)
+		if !backoff.Sleep(ctx, probeEveryFailing) {
 			return nil, ctx.Err()
 		}
 		if histories, err = c.describeAssigned(ctx, assigned, cluster.topics); err != nil {
@@ -126,10 +128,10 @@ func (c *Consumer) awaitCopies(ctx context.Context, assigned map[string]map[int3
 // wholeCopy is the key of the health problem of awaitCopies.
 var wholeCopy = Partition{Index: -3}
 
-func (c *Consumer) relocations(assigned map[string]map[int32]kgo.Offset, cluster clusterInfo, histories map[string]scaling.History) map[Partition]relocated {
+func (c *Consumer) relocations(assigned map[string]map[int32]kgo.Offset, cluster clusterInfo, histories map[string]scaling.History) map[Partition]relocation {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	moves := map[Partition]relocated{}
+	moves := map[Partition]relocation{}
 	for partition, p := range c.partitions {
 		_, ours := assigned[partition.Topic][partition.Index]
 		if !ours || differ(p.next.TopicID, cluster.topics[partition.Topic].id) || c.commits.elsewhere(partition) {
@@ -146,8 +148,7 @@ func (c *Consumer) relocations(assigned map[string]map[int32]kgo.Offset, cluster
 			if c.progress(partition).next.Offset != none || !fromLink {
 				continue
 			}
-			to, doubted := c.commits.lastRead(partition).witness(index, histories[topic].Copy)
-			if doubted {
+			if to, needed := c.commits.lastRead(partition).relocate(index, histories[topic].Copy); needed {
 				moves[partition] = to
 			}
 		}
@@ -155,72 +156,106 @@ func (c *Consumer) relocations(assigned map[string]map[int32]kgo.Offset, cluster
 	return moves
 }
 
-// checkCopied takes back the moves that the copy has no record for, and drops those that prove needless.
-func (c *Consumer) checkCopied(ctx context.Context, moves map[Partition]relocated, histories map[string]scaling.History) error {
+// decideAll fetches what the decisions ask for, for all partitions at once. It leaves out those that
+// need no move, and fails while a copy is too short to decide.
+func (c *Consumer) decideAll(ctx context.Context, pending map[Partition]relocation, histories map[string]scaling.History) (map[Partition]relocated, error) {
 	ctx, cancel := context.WithTimeout(ctx, rewindTimeout)
 	defer cancel()
 	admin, topics := kadm.NewClient(c.monitor.client), slices.Collect(maps.Keys(histories))
 	starts, startsErr := admin.ListStartOffsets(ctx, topics...)
 	ends, endsErr := admin.ListEndOffsets(ctx, topics...)
-	probes := map[string]map[int32]kgo.Offset{}
-	count := 0
-	for partition, to := range moves {
+	logs := map[Partition]*probedLog{}
+	for partition, r := range pending {
 		start, startErr := listed(starts, startsErr, partition)
 		end, endErr := listed(ends, endsErr, partition)
-		if err := cmp.Or(startErr, endErr, histories[partition.Topic].Copy.Await(partition.Topic, partition.Index, end, max(to.at.Offset, to.anchor.End))); err != nil {
-			return err
+		if err := cmp.Or(startErr, endErr, histories[partition.Topic].Copy.Await(partition.Topic, partition.Index, end, r.Needs())); err != nil {
+			return nil, err
 		}
-		offset := to.probe()
-		if offset >= start && offset < end {
-			if probes[partition.Topic] == nil {
-				probes[partition.Topic] = map[int32]kgo.Offset{}
+		logs[partition] = newProbedLog(start, end)
+	}
+	moves := map[Partition]relocated{}
+	for len(logs) > 0 {
+		probes := map[string]map[int32]kgo.Offset{}
+		for partition, log := range logs {
+			to, moved, err := pending[partition].decide(log)
+			if errors.Is(err, errUnread) {
+				if probes[partition.Topic] == nil {
+					probes[partition.Topic] = map[int32]kgo.Offset{}
+				}
+				probes[partition.Topic][partition.Index] = kgo.NewOffset().At(log.asked)
+				continue
 			}
-			probes[partition.Topic][partition.Index] = kgo.NewOffset().At(offset)
-			count++
+			delete(logs, partition)
+			if moved {
+				moves[partition] = to
+			}
+		}
+		found, err := c.firstRecords(ctx, probes, len(logs))
+		if err != nil {
+			return nil, err
+		}
+		for partition, log := range logs {
+			log.found[log.asked] = found[partition]
 		}
 	}
-	found, err := c.firstRecords(ctx, probes, count)
-	for partition, to := range moves {
-		start, end := starts[partition.Topic][partition.Index].Offset, ends[partition.Topic][partition.Index].Offset
-		if to.at.Offset > end || to.at.Offset > start && !to.holds(found[partition]) {
-			moves[partition] = relocated{at: to.at.at(start, none), repeats: true, reused: to.contradicted(found[partition], end)}
-		} else if to.check == noEarlierEpoch {
-			delete(moves, partition)
-		}
+	return moves, nil
+}
+
+// errUnread says that a decision needs the first record from probedLog.asked on.
+var errUnread = errors.New("the record has not been fetched")
+
+// probedLog is a topiccopy.Log that sees only the first record or marker from an offset on.
+type probedLog struct {
+	start, end int64
+	found      map[int64]*kgo.Record // by the offset of the fetch; nil where there is none
+	asked      int64                 // the offset of the last lookup, or none
+}
+
+func newProbedLog(start, end int64) *probedLog {
+	return &probedLog{start: start, end: end, found: map[int64]*kgo.Record{}, asked: none}
+}
+
+func (l *probedLog) firstFrom(offset int64) (*kgo.Record, error) {
+	l.asked = offset
+	r, fetched := l.found[offset]
+	if !fetched && offset >= l.start && offset < l.end {
+		return nil, errUnread
+	}
+	return r, nil
+}
+
+func (l *probedLog) LastBefore(end int64) (*kgo.Record, error) {
+	r, err := l.firstFrom(end - 1)
+	if r == nil || r.Offset >= end {
+		return nil, err
+	}
+	return r, nil
+}
+
+func (l *probedLog) Search(from, end int64, visit func(*kgo.Record) bool) error {
+	r, err := l.firstFrom(from)
+	if r != nil && r.Offset < end {
+		visit(r)
 	}
 	return err
 }
 
-// probe is the offset from which holds needs a record, or none.
-func (to relocated) probe() int64 {
-	switch {
-	case to.check == noEarlierEpoch: // the epoch may be that of the log's end, and not of a record
-		return to.at.Offset
-	case to.check == sameAnchor && to.anchor.End > 0:
-		return to.anchor.End - 1
-	case to.at.Sum != 0:
-		return to.at.Offset - 1
+func (l *probedLog) EpochEnd(int32) (int64, error) { return -1, nil }
+
+// Anchored vouches for nothing after the anchor, since it has not looked there.
+func (l *probedLog) Anchored(a topiccopy.Anchor, _ int64) (int64, error) {
+	r, err := l.LastBefore(a.End)
+	if !a.Is(r) {
+		return -1, err
 	}
-	return none
+	return a.End, nil
 }
 
-// holds reports whether the position is valid in a log that has r, which may be nil, at or after probe.
-func (to relocated) holds(r *kgo.Record) bool {
-	switch {
-	case to.check == noEarlierEpoch:
-		return r == nil || r.LeaderEpoch >= to.at.Epoch
-	case to.check == sameAnchor:
-		return to.anchor.Is(r)
-	case r == nil || r.Offset >= to.at.Offset:
-		return to.check != sameRecord
-	}
-	// The client finds where a later epoch diverges, but a source that has gone back to a disk snapshot reuses them.
-	return to.check == noOtherRecord && r.LeaderEpoch > to.at.Epoch || to.at.After(r) == to.at
-}
-
-// contradicted reports whether a position that does not hold lacks its record for another reason than compaction.
-func (to relocated) contradicted(r *kgo.Record, end int64) bool {
-	return (to.check == sameRecord || to.check == sameAnchor) && (to.probe() >= end || r != nil && r.Offset == to.probe())
+// contradicts reports whether the record that was asked for is missing for another reason than
+// compaction or retention: the log ends before it, or has another one there.
+func (l *probedLog) contradicts() bool {
+	r := l.found[l.asked]
+	return l.asked >= l.end || r != nil && r.Offset == l.asked
 }
 
 // firstRecords reads one record or marker from each of count offsets. It leaves out a partition that has
@@ -293,16 +328,16 @@ func (c *Consumer) leaveCopy(p *progress) {
 func (c *Consumer) dropUnchecked(fetches kgo.Fetches, unchecked func(topic string) bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	doubtful := func(topic string, p *progress) bool {
+	unconfirmed := func(topic string, p *progress) bool {
 		return p != nil && p.owned && p.next.Copy != 0 && unchecked(topic)
 	}
 	fetches.EachPartition(func(f kgo.FetchTopicPartition) {
-		if p := c.partitions[Partition{f.Topic, f.Partition}]; doubtful(f.Topic, p) && (len(f.Records) > 0 || f.Err != nil) {
+		if p := c.partitions[Partition{f.Topic, f.Partition}]; unconfirmed(f.Topic, p) && (len(f.Records) > 0 || f.Err != nil) {
 			c.leaveCopy(p)
 		}
 	})
 	for partition, p := range c.partitions {
-		if doubtful(partition.Topic, p) {
+		if unconfirmed(partition.Topic, p) {
 			c.fetchHook.fetched.Store(true) // the next poll may have records of the same fetch
 		}
 	}

@@ -22,18 +22,18 @@ type lastRead struct {
 // mayBeLinks reports whether a link may have committed a group's offset. Consumers commit a leader epoch.
 func mayBeLinks(offset int64, epoch int32) bool { return offset > 0 && epoch < 0 }
 
-// witness is relocate for a member without a position. The result counts only if its check finds reused offsets.
-func (l lastRead) witness(partition int32, now topiccopy.Copy) (relocated, bool) {
+// relocate is for a member without a position. The result counts only if the decision finds reused offsets.
+func (l lastRead) relocate(partition int32, now topiccopy.Copy) (relocation, bool) {
 	at := Position{Offset: l.Offset, Epoch: l.Epoch, Copy: l.Copy, Sum: l.Sum}
 	_, promoted := now.ShiftOf(l.Copy, partition)
 	switch {
 	case !now.Again():
-		return relocated{}, false
+		return relocation{}, false
 	case l.Copy != 0 && !promoted: // or it is the present copy
 	case len(now.Earlier) > 0:
 		at = Position{Offset: math.MaxInt64, Copy: now.Earlier[len(now.Earlier)-1].Created}
 	default:
-		return relocated{}, false
+		return relocation{}, false
 	}
 	return relocate(at, partition, now, false)
 }

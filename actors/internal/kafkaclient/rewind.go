@@ -118,7 +118,8 @@ func (c *Consumer) positionAtStart(partition Partition, now clusterOffsets, high
 	}
 	at, stored := c.cfg.Checkpoints[partition]
 	if to, moved := relocate(at, partition.Index, now.histories[partition.Topic].Copy, false); stored && moved && !c.commits.elsewhere(partition) {
-		at, highest = to.at, to.at.Offset
+		at = to.expected()
+		highest = at.Offset
 	}
 	recreated := differ(at.TopicID, now.topics[partition.Topic].id)
 	change := c.commits.rejoin(partition, group, at.Offset, now.mayHaveExpired) // never saved

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"path"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -42,7 +41,7 @@ type copyMoves struct {
 	changes map[string][]byte
 	// repeats says which records may be delivered again, or is "".
 	repeats string
-	// crossed says where an earlier release may have skipped records, or is "".
+	// crossed is a warning of crossedCopies, or "".
 	crossed string
 	// waiting is why some of the topics cannot be read yet.
 	waiting error
@@ -96,25 +95,6 @@ func (s *Session) followCopies(ctx context.Context, topics kadm.TopicDetails) (c
 	return moves, nil
 }
 
-// crossedCopies describes a place at which an earlier release has read on from one copy of a topic into
-// the next, or returns "". A promotion raises the leader epoch, and nothing but a new copy lowers it.
-func crossedCopies(values map[string][]byte, name string, topic kadm.TopicID) string {
-	if values[copyKey(topic)] != nil {
-		return ""
-	}
-	keys := positionKeys(values, topic)
-	for _, partition := range slices.Sorted(maps.Keys(keys)) {
-		starts := startsIn(values, keys[partition])
-		for i := 1; i < len(starts); i++ {
-			if starts[i].Epoch < starts[i-1].Epoch {
-				return fmt.Sprintf("an earlier release kept its offsets when a link copied topic %s again, and may have skipped records, "+
-					"such as those before offset %d of partition %d; to read the topic again, see docs/pipelines/lake.md#write-a-topic-again", name, starts[i].From, partition)
-			}
-		}
-	}
-	return ""
-}
-
 // positionKeys returns the keys of a topic's positions other than 0, by partition.
 func positionKeys(values map[string][]byte, topic kadm.TopicID) map[int32]string {
 	keys, prefix := map[int32]string{}, path.Dir(source{id: topic}.offsetKey())+"/"
@@ -128,21 +108,12 @@ func positionKeys(values map[string][]byte, topic kadm.TopicID) map[int32]string
 }
 
 // relocations returns the positions that a topic has in values, as far as they need to be looked at.
-func relocations(values map[string][]byte, topic kadm.TopicID, now topiccopy.Copy) map[int32]relocation {
-	all := map[int32]relocation{}
+func relocations(values map[string][]byte, topic kadm.TopicID, now topiccopy.Copy) map[int32]topiccopy.Relocation {
+	all := map[int32]topiccopy.Relocation{}
 	for partition, key := range positionKeys(values, topic) {
-		r, created := relocation{position: offsetIn(values, key), last: lastIn(values, key)}, offsetIn(values, copyKey(topic))
-		starts := startsBefore(startsIn(values, key), r.position)
-		if len(starts) > 0 && starts[len(starts)-1] != forgottenStarts {
-			r.first = &starts[len(starts)-1]
-		}
-		if created == 0 && r.last.Run == 0 {
-			created = now.First()
-			r.presumed = created == now.Created && r.first != nil
-		}
-		r.again = now.AgainFor(created)
-		r.shift, r.promoted = now.ShiftOf(created, partition)
-		if r.presumed || now.Replaces(created) {
+		p := topiccopy.Position{Offset: offsetIn(values, key), Copy: offsetIn(values, copyKey(topic)), Last: lastIn(values, key).delivered()}
+		upgradePosition(&p, values, key)
+		if r, needed := now.Relocate(p, partition); needed {
 			all[partition] = r
 		}
 	}
@@ -150,18 +121,18 @@ func relocations(values map[string][]byte, topic kadm.TopicID, now topiccopy.Cop
 }
 
 // add notes where reading continues in a partition, after the copyKey of its topic.
-func (m *copyMoves) add(values map[string][]byte, from source, r relocation, start topiccopy.Start) {
+func (m *copyMoves) add(values map[string][]byte, from source, r topiccopy.Relocation, start topiccopy.Start) {
 	key := from.offsetKey()
-	stays := start == topiccopy.Start{Offset: r.position} && !r.wentBack()
-	if stays && !r.promoted {
+	stays := start == topiccopy.Start{Offset: r.Offset} && !r.WentBack()
+	if stays && !r.Promoted {
 		return
 	}
 	// Even if the position stays, the sink may know of later offsets.
 	m.changes[movedKey] = decimal(offsetIn(values, movedKey) + 1)
 	m.changes[epochPrefix+key], m.changes[startsPrefix+key] = nil, nil
 	equal := start.Offset
-	if r.promoted {
-		equal = min(equal, r.shift.Equal)
+	if r.Promoted {
+		equal = min(equal, r.Shift.Equal)
 	}
 	if values[equalPrefix+key] == nil || equal < offsetIn(values, equalPrefix+key) {
 		m.changes[equalPrefix+key] = decimal(equal)
@@ -181,7 +152,7 @@ func (m *copyMoves) add(values map[string][]byte, from source, r relocation, sta
 	}
 	if start.Repeats {
 		m.repeats = fmt.Sprintf("a link has copied topic %s again, and the position %d in partition %d has no exact match there; "+
-			"reading resumes at offset %d, so records can repeat", from.topic, r.position, from.partition, start.Offset)
+			"reading resumes at offset %d, so records can repeat", from.topic, r.Offset, from.partition, start.Offset)
 	}
 }
 
@@ -217,7 +188,8 @@ func (s *Session) commitMoves(m copyMoves) error {
 	if err := s.writeInTime(m.changes); err != nil {
 		return err
 	}
-	if s.noteMoves(m); m.moved() {
+	s.noteMoves(m)
+	if m.moved() {
 		s.end(errMoved)
 		return errMoved
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // relocate returns where the positions of an earlier copy of t lie in the present one.
-func (s *Session) relocate(ctx context.Context, t kadm.TopicDetail, now topiccopy.Copy, positions map[int32]relocation) (map[int32]topiccopy.Start, error) {
+func (s *Session) relocate(ctx context.Context, t kadm.TopicDetail, now topiccopy.Copy, positions map[int32]topiccopy.Relocation) (map[int32]topiccopy.Start, error) {
 	if len(positions) == 0 {
 		return nil, nil
 	}
@@ -33,7 +33,7 @@ func (s *Session) relocate(ctx context.Context, t kadm.TopicDetail, now topiccop
 		return nil, failed(err)
 	}
 	for partition := range t.Partitions {
-		needs, decided := positions[partition].needs(), stable[t.Topic][partition].Offset
+		needs, decided := positions[partition].Needs(), stable[t.Topic][partition].Offset
 		if err := now.Await(t.Topic, partition, decided, needs); err != nil {
 			return nil, err
 		}
@@ -44,22 +44,23 @@ func (s *Session) relocate(ctx context.Context, t kadm.TopicDetail, now topiccop
 	for partition, r := range positions {
 		p, exists := t.Partitions[partition]
 		if !exists {
-			if !r.presumed { // if it is added, it has other records
+			if !r.Presumed { // if it is added, it has other records
 				starts[partition] = topiccopy.Start{}
 			}
 			continue
 		}
 		log := partitionLog{source{topicPartition{t.Topic, partition}, t.ID}, client.Broker(int(p.Leader))}
-		r.start, r.end = firsts[t.Topic][partition].Offset, ends[t.Topic][partition].Offset
-		r.log = copiedLog{ctx, log, admin, r.start, searchUntil}
-		if starts[partition], err = r.decide(); err != nil {
+		start, end := firsts[t.Topic][partition].Offset, ends[t.Topic][partition].Offset
+		outcome, err := r.Decide(copiedLog{ctx, log, admin, start, searchUntil}, start, end)
+		if err != nil {
 			return nil, failed(err)
 		}
+		starts[partition] = outcome.Start
 	}
 	return starts, nil
 }
 
-// copiedLog is the newLog of one call of relocate.
+// copiedLog is the topiccopy.Log of one call of relocate. It sees only committed records.
 type copiedLog struct {
 	ctx   context.Context
 	log   partitionLog
@@ -69,7 +70,7 @@ type copiedLog struct {
 	searchUntil time.Time
 }
 
-func (l copiedLog) lastBefore(end int64) (*kgo.Record, error) {
+func (l copiedLog) LastBefore(end int64) (*kgo.Record, error) {
 	records, err := l.log.last(l.ctx, l.start, end)
 	if len(records) == 0 {
 		return nil, err
@@ -77,14 +78,14 @@ func (l copiedLog) lastBefore(end int64) (*kgo.Record, error) {
 	return records[len(records)-1], err
 }
 
-func (l copiedLog) search(from, end int64, visit func(*kgo.Record) bool) error {
+func (l copiedLog) Search(from, end int64, visit func(*kgo.Record) bool) error {
 	if time.Now().After(l.searchUntil) {
 		return nil
 	}
 	return l.log.scan(l.ctx, from, end, func(r *kgo.Record) bool { return visit(r) && time.Now().Before(l.searchUntil) })
 }
 
-func (l copiedLog) epochEnd(epoch int32) (int64, error) {
+func (l copiedLog) EpochEnd(epoch int32) (int64, error) {
 	var asked kadm.OffsetForLeaderEpochRequest
 	asked.Add(l.log.topic, l.log.partition, epoch)
 	answers, err := l.admin.OffsetForLeaderEpoch(l.ctx, asked)
@@ -93,4 +94,12 @@ func (l copiedLog) epochEnd(epoch int32) (int64, error) {
 		return -1, err
 	}
 	return answer.EndOffset, nil
+}
+
+func (l copiedLog) Anchored(a topiccopy.Anchor, end int64) (int64, error) {
+	found, err := l.LastBefore(end)
+	if !a.Is(found) {
+		return -1, err
+	}
+	return end, err
 }

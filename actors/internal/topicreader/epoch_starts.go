@@ -52,7 +52,7 @@ func (o *offsets) noteStart(r *kgo.Record) {
 }
 
 func startsIn(values map[string][]byte, offsetKey string) (starts []epochStart) {
-	_ = json.Unmarshal(values[startsPrefix+offsetKey], &starts) // earlier releases wrote none
+	_ = json.Unmarshal(values[startsPrefix+offsetKey], &starts) // the key may be missing
 	return starts
 }
 
@@ -131,7 +131,7 @@ func (l partitionLog) matches(ctx context.Context, starts []epochStart, logStart
 	}
 	last := records[len(records)-1]
 	if starts = startsBefore(starts, last.Offset+1); len(starts) == 0 {
-		return true, nil // an earlier release has read it
+		return true, nil // the lake has no start to compare; see upgrade.go
 	}
 	start := starts[len(starts)-1]
 	if start.Epoch != last.LeaderEpoch {

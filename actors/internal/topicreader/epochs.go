@@ -14,7 +14,7 @@ import (
 // epochPrefix begins the journal's keys epoch/offset/…, the leader epoch of the last record read.
 const epochPrefix = "epoch/"
 
-// epochIn is -1 for a position without one, as that of an earlier release.
+// epochIn is -1 for a position without one.
 func epochIn(values map[string][]byte, offsetKey string) int32 {
 	if values[epochPrefix+offsetKey] == nil {
 		return -1

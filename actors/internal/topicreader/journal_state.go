@@ -29,7 +29,7 @@ type entry struct {
 
 const (
 	entryVersion = 1
-	// splitVersion is that of an entry with More, which an older node must refuse.
+	// splitVersion is that of an entry with More, so that a reader of entryVersion alone refuses it and applies no part.
 	splitVersion = 2
 )
 

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/actors/internal/recordfield"
+	"github.com/sluicehq/sluice/internal/topic/topiccopy"
 )
 
 // lastPrefix begins the journal's keys last/offset/…, the lastRecord before each position.
@@ -35,32 +36,32 @@ func contentSum(r *kgo.Record) uint32 {
 	return sum
 }
 
-// count extends the run by r.
-func (l *lastRecord) count(r *kgo.Record) {
-	if at := recordfield.StoredMillis(r); at != l.AtMs {
-		l.AtMs, l.Run = at, 0
-	}
-	l.Run++
-}
-
 // advance notes that records, at least one, are delivered.
 func (l *lastRecord) advance(records []*kgo.Record) {
 	for _, r := range records {
-		l.count(r)
+		if at := recordfield.StoredMillis(r); at != l.AtMs {
+			l.AtMs, l.Run = at, 0
+		}
+		l.Run++
 	}
 	r := records[len(records)-1]
 	l.Offset, l.Epoch, l.Sum = r.Offset, r.LeaderEpoch, contentSum(r)
 }
 
-// hasAppendTime means that a copy of r would have got another timestamp.
-func hasAppendTime(r *kgo.Record) bool { return r.Attrs.TimestampType() == 1 }
-
 // equals compares only what a copy back keeps.
 func (l lastRecord) equals(r *kgo.Record) bool {
-	return (hasAppendTime(r) || recordfield.StoredMillis(r) == l.AtMs) && contentSum(r) == l.Sum
+	return (topiccopy.HasAppendTime(r) || recordfield.StoredMillis(r) == l.AtMs) && contentSum(r) == l.Sum
 }
 
-// lastIn has no record for a position of an earlier release, or one that was taken back.
+// delivered is l for topiccopy's decision.
+func (l lastRecord) delivered() topiccopy.Delivered {
+	if l.Run == 0 {
+		return topiccopy.Delivered{}
+	}
+	return topiccopy.Delivered{Offset: l.Offset, Epoch: l.Epoch, Is: l.equals, Run: l.Run}
+}
+
+// lastIn is zero if the journal has no record for the position, or that was taken back since.
 func lastIn(values map[string][]byte, offsetKey string) (l lastRecord) {
 	if json.Unmarshal(values[lastPrefix+offsetKey], &l) != nil || l.Offset >= offsetIn(values, offsetKey) {
 		return lastRecord{}

@@ -27,15 +27,15 @@ func parseLog(text string) (l textLog, end int64) {
 	return l, end
 }
 
-func (l textLog) lastBefore(end int64) (last *kgo.Record, err error) {
-	err = l.search(0, end, func(r *kgo.Record) bool {
+func (l textLog) LastBefore(end int64) (last *kgo.Record, err error) {
+	err = l.Search(0, end, func(r *kgo.Record) bool {
 		last = r
 		return true
 	})
 	return last, err
 }
 
-func (l textLog) search(from, end int64, visit func(*kgo.Record) bool) error {
+func (l textLog) Search(from, end int64, visit func(*kgo.Record) bool) error {
 	for _, r := range l {
 		if r.Offset >= from && (r.Offset >= end || !visit(r)) {
 			break
@@ -44,13 +44,27 @@ func (l textLog) search(from, end int64, visit func(*kgo.Record) bool) error {
 	return nil
 }
 
-func (l textLog) epochEnd(epoch int32) (int64, error) {
+func (l textLog) EpochEnd(epoch int32) (int64, error) {
 	for _, r := range l {
 		if r.LeaderEpoch > epoch {
 			return r.Offset, nil
 		}
 	}
 	return l[len(l)-1].Offset + 1, nil
+}
+
+func (l textLog) Anchored(a topiccopy.Anchor, end int64) (int64, error) {
+	if last, _ := l.LastBefore(end); !a.Is(last) {
+		return -1, nil
+	}
+	return end, nil
+}
+
+// decideIn returns where r starts in a copy that has text.
+func decideIn(r topiccopy.Relocation, text string) (topiccopy.Start, error) {
+	log, end := parseLog(text)
+	outcome, err := r.Decide(log, 0, end)
+	return outcome.Start, err
 }
 
 // anchored returns s for a source that has text.
@@ -95,15 +109,15 @@ func TestAPositionFindsItsRecordInANewCopy(t *testing.T) {
 		{"no rollback, and a shorter source", "ab|cd", "ab", promoted, start{Offset: 2, Repeats: true}},
 		{"a successor has the promoted records", "ab|cd", "ab|cd|e", promoted, start{Offset: 4}},
 	} {
-		var r relocation
+		var r topiccopy.Relocation
 		read, position := parseLog(c.read)
-		r.position = position
-		r.last.advance(read)
-		r.log, r.end = parseLog(c.now)
+		var last lastRecord
+		last.advance(read)
+		r.Offset, r.Last = position, last.delivered()
 		if c.shift != nil {
-			r.shift, r.promoted = *c.shift, true
+			r.Shift, r.Promoted = *c.shift, true
 		}
-		if got, err := r.decide(); got != c.want || err != nil {
+		if got, err := decideIn(r, c.now); got != c.want || err != nil {
 			t.Errorf("%s: after %s, reading %s starts at %+v (%v), want %+v", c.name, c.read, c.now, got, err, c.want)
 		}
 	}
@@ -131,8 +145,7 @@ func decideAfter(t *testing.T, read, text string, now topiccopy.Copy, earlierRel
 	if !looked {
 		return topiccopy.Start{Offset: position}
 	}
-	r.log, r.end = parseLog(text)
-	start, err := r.decide()
+	start, err := decideIn(r, text)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -198,8 +211,7 @@ func TestAPositionOfAnEarlierReleaseIsOfTheFirstCopy(t *testing.T) {
 	source := strings.Repeat("a", 20)
 	now.Earlier = []topiccopy.Earlier{{Created: 1, Shifts: []topiccopy.Shift{*anchored(topiccopy.Shift{Equal: 10, End: 30, SourceEnd: 20}, source)}}}
 	r := relocations(values, kadm.TopicID{}, now)[0]
-	r.log, r.end = parseLog(source + "bcd")
-	if got, err := r.decide(); got != (topiccopy.Start{Offset: 18, Repeats: true}) || err != nil {
+	if got, err := decideIn(r, source+"bcd"); got != (topiccopy.Start{Offset: 18, Repeats: true}) || err != nil {
 		t.Errorf("reading starts at %+v (%v), want 18 with repeats", got, err)
 	}
 }

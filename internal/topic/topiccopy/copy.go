@@ -50,16 +50,6 @@ func (c Copy) Again() bool { return len(c.SourceEnds) > 0 }
 // lies in the source's present log has not lived through the deletion: a standby gets those at a failover.
 func (c Copy) AgainFor(created int64) bool { return c.Again() && created != c.SourceCopy }
 
-// First is the copy that a position which names no copy must be taken to lie in.
-func (c Copy) First() (created int64) {
-	for _, e := range c.Earlier {
-		if !e.Rehearsal {
-			return e.Created
-		}
-	}
-	return c.Created
-}
-
 // ShiftOf returns false for a copy that was never promoted, or that another cluster has made.
 func (c Copy) ShiftOf(created int64, partition int32) (s Shift, promoted bool) {
 	at := slices.IndexFunc(c.Earlier, func(e Earlier) bool { return e.Created == created })
