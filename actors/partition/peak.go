@@ -1,7 +1,6 @@
 package partition
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"time"
@@ -80,7 +79,7 @@ func loadMeter(log journal, end record.Offset) (m peakMeter) {
 	value, found, err := log.Get(peakKey.in(log))
 	if found {
 		_, err = binary.Decode(value, binary.BigEndian, &m)
-	} else if _, earlierRelease, _ := log.Get(log.StateKey(persistence.KeyTimes)); earlierRelease {
+	} else if err == nil {
 		m, err = indexedMeter(log)
 	}
 	if from := max(m.Next, log.Start()); err == nil && from < end {
@@ -95,17 +94,6 @@ func loadMeter(log journal, end record.Offset) (m peakMeter) {
 		return assumedMeter(end)
 	}
 	return m
-}
-
-// indexedMeter estimates a meter from the stored time index.
-func indexedMeter(log journal) (peakMeter, error) {
-	index, err := loadStopped(log, persistence.KeyTimes, partitionlog.DecodeIndex, partitionlog.NewIndex)
-	if err != nil {
-		return peakMeter{}, err
-	}
-	index.LoadGaps(log, nil, index.Next())
-	most := cmp.Or(index.MostWithin(lineage.PeakWindow), int64(index.Next()))
-	return peakMeter{Current: int64(lineage.PeakOf(most)), Next: index.Next()}, nil
 }
 
 // StoredPeak is the peak rate of a replica that does not run.

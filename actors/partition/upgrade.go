@@ -1,7 +1,10 @@
 package partition
 
 import (
+	"cmp"
+
 	"github.com/sluicehq/sluice/actors/partition/internal/tierstate"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 )
@@ -36,4 +39,19 @@ func (p *part) seed(log *persistence.Log) error {
 	w.Appends = []persistence.Append{{Log: log, Index: 1, Term: uint64(h.Term), Base: h.End, Anew: true}}
 	w.Trims, w.Each, w.Strict = []persistence.Trim{{Log: log, To: h.End}}, true, true
 	return p.Store.Do(w)
+}
+
+// indexedMeter is for a log without a stored meter. If it has a time index, an earlier release has
+// written it, and that gives an estimate. Otherwise nothing is counted yet.
+func indexedMeter(log journal) (peakMeter, error) {
+	if _, found, _ := log.Get(log.StateKey(persistence.KeyTimes)); !found {
+		return peakMeter{}, nil
+	}
+	index, err := loadStopped(log, persistence.KeyTimes, partitionlog.DecodeIndex, partitionlog.NewIndex)
+	if err != nil {
+		return peakMeter{}, err
+	}
+	index.LoadGaps(log, nil, index.Next())
+	most := cmp.Or(index.MostWithin(lineage.PeakWindow), int64(index.Next()))
+	return peakMeter{Current: int64(lineage.PeakOf(most)), Next: index.Next()}, nil
 }

@@ -64,15 +64,6 @@ func continues(old, next *Agent) bool {
 	return sameTopology(old, next) || sharesOutput(old, next) || sameOutputs(old, next)
 }
 
-// mayHaveRunUnlisted reports whether a release that kept no table may have run a in Flume's group.
-func (g groups) mayHaveRunUnlisted(a, old *Agent) bool {
-	if !g.partial || old != nil && len(old.Components) > 0 {
-		return false
-	}
-	// A deployment is listed once its node has started, unless it was undeployed before.
-	return a.Files != "" || slices.ContainsFunc(g.stored, func(n Names) bool { return n.Agent == a.State })
-}
-
 // newGroup is the same on every machine that runs the same file. Unrelated files often have one
 // base name, so without a declared name their destinations tell them apart.
 func (g groups) newGroup(a *Agent, c *Component) string {

@@ -103,3 +103,12 @@ func (f *File) Begin() error {
 	f.Partial = false
 	return f.write(Table{})
 }
+
+// mayHaveRunUnlisted reports whether a release that kept no table may have run a in Flume's group.
+func (g groups) mayHaveRunUnlisted(a, old *Agent) bool {
+	if !g.partial || old != nil && len(old.Components) > 0 {
+		return false
+	}
+	// A deployment is listed once its node has started, unless it was undeployed before.
+	return a.Files != "" || slices.ContainsFunc(g.stored, func(n Names) bool { return n.Agent == a.State })
+}
