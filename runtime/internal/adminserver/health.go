@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/http"
 	"slices"
-	"strings"
 	"sync/atomic"
 
 	"github.com/sluicehq/sluice/actors/agent"
@@ -60,7 +59,7 @@ func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
 	_, _ = fmt.Fprintln(w, "not ready; see /readyz?verbose")
 }
 
-var nodeUnhealthy = desc("sluice_node_unhealthy", "1 while this cause keeps the node from doing its work: "+strings.Join(health.Causes, ", ")+".", "node", "cause")
+var nodeUnhealthy = desc("sluice_node_unhealthy", "1 while this cause keeps the node from doing its work: slow_disk, slow_data_disk, offline_disk, actor_down, actor_crash_loop, stalled, damaged_replica, damaged_store, cluster_fenced, broken_link, other_cluster.", "node", "cause")
 
 func (m meter) problems(node string, list []admin.NodeProblem) {
 	for _, cause := range health.Causes {

@@ -26,10 +26,10 @@ import (
 // stateNode is a node without a broker, whose one source receives 100 events a second.
 type stateNode struct {
 	*Collector
-	peers             *peerhttp.Network
-	reports           atomic.Int64
-	down, hung, older atomic.Bool
-	latency           atomic.Int64
+	peers              *peerhttp.Network
+	reports            atomic.Int64
+	down, hung, resets atomic.Bool
+	latency            atomic.Int64
 }
 
 func stateCluster(t *testing.T, size int) []*stateNode {
@@ -62,7 +62,7 @@ func stateCluster(t *testing.T, size int) []*stateNode {
 func (n *stateNode) accept(conn net.Conn) {
 	defer func() { _ = conn.Close() }()
 	switch {
-	case n.older.Load():
+	case n.resets.Load():
 	case n.hung.Load():
 		_, _ = io.Copy(io.Discard, conn)
 	default:
@@ -157,14 +157,14 @@ func TestStateASlowNodeIsShownLateWithTrueRates(t *testing.T) {
 	})
 }
 
-func TestStateDeadAndOlderNodesCostNoWait(t *testing.T) {
+func TestStateDeadNodesAndClosedStreamsCostNoWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		nodes := stateCluster(t, 3)
 		nodes[0].poll(t)
-		nodes[1].older.Store(true)
+		nodes[1].resets.Store(true)
 		nodes[2].down.Store(true)
 		s, took := nodes[0].poll(t)
-		if f := s.Failures; took != 0 || len(f) != 2 || f[0].Health != admin.HealthError || !strings.Contains(f[0].Reason, "n3 is down") || !strings.Contains(f[1].Reason, "older version") {
+		if f := s.Failures; took != 0 || len(f) != 2 || f[0].Health != admin.HealthError || !strings.Contains(f[0].Reason, "n3 is down") || !strings.Contains(f[1].Reason, "n2 is unreachable: the connection ended") {
 			t.Errorf("after %s the failures are %+v", took, f)
 		}
 	})
