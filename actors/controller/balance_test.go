@@ -121,24 +121,6 @@ func TestANodeAddedToARackGetsItsShareOfThatRack(t *testing.T) {
 	}
 }
 
-// The candidates that are looked at, not the time, show whether the cost is linear.
-func TestLevelingIsLinearInThePartitions(t *testing.T) {
-	looks := func(partitions int) (n int) {
-		i := imageOf("a", "b", "c", "a", "a", "b", "d").scattered(rand.New(rand.NewPCG(1, 1)), 4, 1, func() (int, int) { return partitions, 3 })
-		s, topic := newSpread(i), i.Topics()[0]
-		l := leveler{Nodes: s.nodes, Load: s.total, Allowed: s.mayMove, Pass: s.moveReplica}
-		l.Counted = func(p *place) []int32 { n++; return p.replicas }
-		for _, p := range topic.Partitions {
-			l.Parts = append(l.Parts, &place{topic, p.Index, p.Replicas})
-		}
-		l.Level()
-		return n
-	}
-	if small, large := looks(1000), looks(10_000); large > 15*small {
-		t.Errorf("%d looks at 1,000 partitions, and %d at 10,000", small, large)
-	}
-}
-
 // BenchmarkBalance doubles a cluster of unequal racks, and stages the moves.
 func BenchmarkBalance(b *testing.B) {
 	for _, c := range []struct{ nodes, topics, partitions int }{

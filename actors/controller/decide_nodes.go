@@ -308,30 +308,6 @@ func sameSet(a, b []int32) bool {
 	return true
 }
 
-func (m *machine) balance(q Balance, in Input) []Result {
-	nodes := in.withSpace(m.now().liveStores(), 1)
-	s := newSpread(m.now()).only(nodes).within(in.usage)
-	plan := s.balance()
-	if len(plan) == 0 && s.room != nil {
-		for _, move := range newSpread(m.now()).only(nodes).balance() {
-			if err := s.room.check(move.topic, &move.topic.Partitions[move.index], move.replicas); err != nil {
-				return []Result{{Err: err}}
-			}
-		}
-	}
-	var results []Result
-	for _, move := range plan {
-		moved := *move.topic
-		moved.Partitions = []Partition{move.topic.Partitions[move.index]}
-		moved.Partitions[0].Target = move.replicas
-		results = append(results, Result{Topic: &moved})
-		if !q.ValidateOnly {
-			m.send(move.topic, move.index, moved.Partitions[0].current().on(move.replicas))
-		}
-	}
-	return results
-}
-
 func (m *machine) deploy(q DeployTopology, in Input) []Result {
 	d, err := m.deployment(q, in)
 	return []Result{{Deployment: d, Err: err}}

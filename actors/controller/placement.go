@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"hash/fnv"
 	"slices"
+
+	"github.com/sluicehq/sluice/internal/cluster/level"
 )
 
 // spread puts replicas on nodes. Each partition has an order of nodes of its
@@ -23,6 +25,13 @@ type spread struct {
 	room           *room
 	// noRoom says why a partition got too few replicas, if that was for lack of space.
 	noRoom error
+}
+
+// place is where a partition is to be.
+type place struct {
+	topic    *Topic
+	index    int32
+	replicas []int32
 }
 
 // share is what each node has of one topic.
@@ -93,15 +102,37 @@ func (s *spread) place(id TopicID, from, count, factor int) [][]int32 {
 		c := choice{s: s, sh: sh, id: id, index: int32(from + n), bound: bound}
 		for len(c.chosen) < factor && c.next() {
 		}
-		parts[n] = &place{topic: &Topic{ID: id}, index: c.index, replicas: s.led(sh, c.chosen)}
+		parts[n] = &place{index: c.index, replicas: s.led(sh, c.chosen)}
 		s.count(sh, parts[n].replicas, 1)
 	}
-	s.evenLeaders(parts, sh.leaders)
+	s.evenLeaders(sh, parts)
 	list := make([][]int32, count)
 	for n, p := range parts {
 		list[n] = p.replicas
 	}
 	return list
+}
+
+// evenLeaders evens out who leads parts, which are of one topic, without moving a replica.
+func (s *spread) evenLeaders(sh *share, parts []*place) {
+	level.Leveler[place]{
+		Nodes: s.nodes, Parts: parts, Load: sh.leaders,
+		Counted: func(p *place) []int32 { return p.replicas[:1] },
+		Allowed: func(p *place, _, to int32) bool { return slices.Contains(p.replicas, to) },
+		Pass: func(p *place, from, to int32) {
+			s.count(sh, p.replicas, -1)
+			p.replicas[slices.Index(p.replicas, to)] = from
+			p.replicas[0] = to
+			s.count(sh, p.replicas, 1)
+		},
+	}.Level()
+}
+
+// sharesRack says whether one of replicas, other than except, is in the rack of node.
+// A node without a rack is in one of its own.
+func (s *spread) sharesRack(replicas []int32, except, node int32) bool {
+	rack := s.rackOf[node]
+	return rack != "" && slices.ContainsFunc(replicas, func(r int32) bool { return r != except && s.rackOf[r] == rack })
 }
 
 // bound is how many replicas of all topics one node has before others are

@@ -24,7 +24,7 @@ func (i *Image) with(name string, partitions, factor int) *Image {
 }
 
 // applied is i with moves that have arrived.
-func (i *Image) applied(moves []move) *Image {
+func (i *Image) applied(moves []place) *Image {
 	e := newEdit(i)
 	for _, m := range moves {
 		e.apply(change{Replicas: &replicasMoved{m.topic.ID, m.index, m.replicas, false}})

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -43,10 +44,22 @@ func newRoom(image *Image, usage map[int32]DiskUsage) *room {
 
 // size is that of the largest replica of p.
 func (r *room) size(id TopicID, p *Partition) (bytes int64) {
+	if r == nil {
+		return 0
+	}
 	for _, node := range p.Nodes() {
 		bytes = max(bytes, r.usage[node].Replicas[id][p.Index].Bytes)
 	}
 	return bytes
+}
+
+func (r *room) freeOn(node int32) int64 {
+	if r != nil {
+		if free, known := r.free[node]; known {
+			return free
+		}
+	}
+	return math.MaxInt64
 }
 
 // need is what node must store to hold p. counted: that is in its free space already, or

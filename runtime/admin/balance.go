@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/sluicehq/sluice/runtime/internal/balance/planner"
+	"github.com/sluicehq/sluice/internal/cluster/planner"
 )
 
 // The defaults and limits of BalanceOptions.

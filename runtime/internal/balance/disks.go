@@ -8,8 +8,8 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/cluster/planner"
 	"github.com/sluicehq/sluice/persistence"
-	"github.com/sluicehq/sluice/runtime/internal/balance/planner"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
 

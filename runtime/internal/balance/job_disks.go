@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/sluicehq/sluice/internal/cluster/planner"
 	"github.com/sluicehq/sluice/internal/kafka/brokerid"
-	"github.com/sluicehq/sluice/runtime/internal/balance/planner"
 )
 
 // diskMovesMax is how many moves between disks a job stores. The rest is planned again later.

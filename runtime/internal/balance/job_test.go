@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/cluster/planner"
 	"github.com/sluicehq/sluice/runtime/admin"
-	"github.com/sluicehq/sluice/runtime/internal/balance/planner"
 )
 
 // world is a job that moves partitions from node 1 to node 2, two at a time.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/runtime/internal/balance/planner"
+	"github.com/sluicehq/sluice/internal/cluster/planner"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
 

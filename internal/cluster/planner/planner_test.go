@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/sluicehq/sluice/internal/cluster/level"
 	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
@@ -239,5 +240,27 @@ func BenchmarkPlan100000Replicas(b *testing.B) {
 				b.ReportMetric(float64(len(Plan(c, tolerance).Moves)), "moves")
 			}
 		})
+	}
+}
+
+// The candidates that are looked at, not the time, show whether the cost is linear.
+func TestLevelingIsLinearInThePartitions(t *testing.T) {
+	looks := func(partitions int) (n int) {
+		c, random := Cluster{}, rand.New(rand.NewPCG(1, 1))
+		for i, rack := range []string{"a", "b", "c", "a", "a", "b", "d"} {
+			c.Nodes = append(c.Nodes, Node{ID: int32(i), Rack: rack})
+		}
+		for range partitions {
+			on := random.Perm(4)
+			c.Partitions = append(c.Partitions, Partition{Replicas: []int32{int32(on[0]), int32(on[1]), int32(on[2])}})
+		}
+		m := newModel(c, tolerance)
+		l := level.Leveler[part]{Nodes: m.targets, Parts: m.movable, Load: m.all.replicas, Allowed: m.canCopy, Pass: m.apply}
+		l.Counted = func(p *part) []int32 { n++; return p.placed }
+		l.Level()
+		return n
+	}
+	if small, large := looks(1000), looks(10_000); large > 15*small {
+		t.Errorf("%d looks at 1,000 partitions, and %d at 10,000", small, large)
 	}
 }

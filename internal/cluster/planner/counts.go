@@ -11,6 +11,21 @@ import (
 // trying every partition of a large cluster for each pair.
 const countTries = 200_000
 
+// PlanCounts returns the moves that spread partitions over racks, and even out the counts of replicas
+// and leaders whatever their loads. A partition's bytes only decide where it fits.
+func PlanCounts(c Cluster) []PlannedMove {
+	s := search{model: newModel(c, 0)}
+	for _, p := range s.parts {
+		p.load = load{}
+	}
+	for _, n := range s.nodes {
+		n.roomBytes = n.FreeBytes
+	}
+	for s.spreadOverRacks() || s.levelReplicas() || s.levelLeaders(s.mayLead) || s.levelLeaders(s.mayLeadOrMove) {
+	}
+	return s.moves()
+}
+
 func (s search) spreadOverRacks() (changed bool) {
 	for _, p := range s.movable {
 		for _, from := range slices.Backward(p.placed) {

@@ -110,6 +110,7 @@ func Plan(c Cluster, tolerance float64) Result {
 	}
 
 	result := Result{Nodes: []NodePlan{}, Moves: m.moves(), Uneven: m.uneven()}
+	slices.SortStableFunc(result.Moves, func(a, b PlannedMove) int { return cmp.Compare(a.NewReplicas(), b.NewReplicas()) })
 	for i, after := range m.nodeLoads() {
 		n := c.Nodes[i]
 		result.Nodes = append(result.Nodes, NodePlan{n.ID, n.Name, n.CapacityBytes, before[i], after})
@@ -178,6 +179,5 @@ func (m *model) moves() []PlannedMove {
 			moves = append(moves, move)
 		}
 	}
-	slices.SortStableFunc(moves, func(a, b PlannedMove) int { return cmp.Compare(a.NewReplicas(), b.NewReplicas()) })
 	return moves
 }
