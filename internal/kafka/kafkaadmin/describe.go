@@ -1,6 +1,6 @@
-// Package kafkaadmin holds what the commands and the admin API share: how a group is
-// described, where a reset puts its offsets, and which operations an ACL may name. It
-// uses only Kafka's protocol.
+// Package kafkaadmin holds what the commands and the admin API share: the requests that change
+// topics and configs, how a group is described, where a reset puts its offsets, and which
+// operations an ACL may name. It uses only Kafka's protocol.
 package kafkaadmin
 
 import (
@@ -28,10 +28,11 @@ type Group struct {
 	Total       int64          `json:"lag"`
 	LagUnknown  bool           `json:"lagUnknown,omitempty"` // for some partitions, which Total leaves out
 
-	Epoch     int32  `json:"-"` // of the target assignment
-	Address   string `json:"-"` // of the coordinator
-	committed kadm.OffsetResponses
-	told      kadm.ShareOffsets // of a share group
+	GroupEpoch int32  `json:"-"` // of a group of type consumer
+	Epoch      int32  `json:"-"` // of the target assignment
+	Address    string `json:"-"` // of the coordinator
+	committed  kadm.OffsetResponses
+	told       kadm.ShareOffsets // of a share group
 }
 
 // Member is a member of a group, with its assignment.
@@ -66,6 +67,8 @@ type PartitionLag struct {
 	Host      string `json:"host,omitempty"`
 	Client    string `json:"client,omitempty"`
 	Error     string `json:"error,omitempty"`
+
+	LeaderEpoch int32 `json:"-"` // of the committed offset; -1: none
 }
 
 // DescribeGroups tells what the groups named are and who is in them, share groups
@@ -119,7 +122,7 @@ func describeAs[M ~map[string]G, G any](ctx context.Context, names []string, ask
 
 func consumerRow(d kadm.DescribedConsumerGroup) (Group, error) {
 	g := newGroup(d.Group, "consumer", d.State, d.AssignorName, d.Coordinator)
-	g.Epoch = d.AssignmentEpoch
+	g.GroupEpoch, g.Epoch = d.Epoch, d.AssignmentEpoch
 	for _, m := range d.Members {
 		row := Member{ID: m.MemberID, Client: m.ClientID, Host: m.ClientHost, topics: m.SubscribedTopics}
 		row.Newer = &Reconciliation{Epoch: m.MemberEpoch, Target: m.TargetAssignment, Classic: m.MemberType == 0}

@@ -84,10 +84,10 @@ func (g *Group) MeasureIn(b Bounds) {
 }
 
 func (g *Group) at(topic string, p int32, b Bounds) PartitionLag {
-	row := PartitionLag{Topic: topic, Partition: p, Committed: -1, End: -1, Lag: -1}
+	row := PartitionLag{Topic: topic, Partition: p, Committed: -1, End: -1, Lag: -1, LeaderEpoch: -1}
 	committed, ok := g.committed.Lookup(topic, p)
 	if ok {
-		row.Committed = committed.At
+		row.Committed, row.LeaderEpoch = committed.At, committed.LeaderEpoch
 	}
 	end, listed := b.Ends.Lookup(topic, p)
 	if !listed {

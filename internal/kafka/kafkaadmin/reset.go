@@ -66,10 +66,19 @@ func (t Target) Relative() bool { return t.Kind == BeforeEnd || t.Kind == FromCo
 
 // Move is the reset of one partition.
 type Move struct {
-	Topic     string
-	Partition int32
-	Before    int64 // -1: nothing is committed
-	After     int64
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Before    int64  `json:"before"` // -1: nothing is committed
+	After     int64  `json:"after"`
+}
+
+// MoveFrom returns the move of a partition that begins at its committed offset.
+func MoveFrom(committed kadm.OffsetResponses, topic string, partition int32) Move {
+	m := Move{Topic: topic, Partition: partition, Before: -1}
+	if o, ok := committed.Lookup(topic, partition); ok && o.Err == nil {
+		m.Before = o.At
+	}
+	return m
 }
 
 // Bounds are what the partitions hold. Times, the first offsets at or after a Target's time,

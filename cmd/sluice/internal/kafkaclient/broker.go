@@ -19,6 +19,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/internal/kafka/alpn"
+	"github.com/sluicehq/sluice/internal/kafka/kafkaadmin"
 	"github.com/sluicehq/sluice/internal/security/kdcwait"
 	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/topologies/clientprops"
@@ -264,6 +265,9 @@ func Refusal(what string, err error, more string) error {
 		return nil
 	}
 	what = terminal.Escape(what)
+	if refused, ok := errors.AsType[*kafkaadmin.RefusedError](err); ok {
+		err, more = refused.Code, refused.Message
+	}
 	var ke *kerr.Error
 	if !errors.As(err, &ke) || clientprops.Explained(err) {
 		return fmt.Errorf("%s: %w", what, clientprops.Explain(err))

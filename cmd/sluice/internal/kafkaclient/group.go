@@ -104,16 +104,8 @@ func onlyShowsLag(ctx context.Context, cl *kgo.Client, group string) bool {
 	return slices.ContainsFunc(committed.Sorted(), func(o kadm.OffsetResponse) bool { return o.Metadata == laggroup.Metadata })
 }
 
-// SeekRow is one partition's move.
-type SeekRow struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	Before    int64  `json:"before"` // -1: nothing was committed
-	After     int64  `json:"after"`
-}
-
 // Seek moves a group's offsets, within what the partitions hold.
-func Seek(ctx context.Context, cl *kgo.Client, group string, only []string, to Target, dry bool) ([]SeekRow, error) {
+func Seek(ctx context.Context, cl *kgo.Client, group string, only []string, to kafkaadmin.Target, dry bool) ([]kafkaadmin.Move, error) {
 	c := kadm.NewClient(cl)
 	committed, err := unused(ctx, cl, group)
 	if err != nil {
@@ -131,15 +123,15 @@ func Seek(ctx context.Context, cl *kgo.Client, group string, only []string, to T
 
 // SeekPlanned moves a group's offsets to where the rows say, within what the
 // partitions hold.
-func SeekPlanned(ctx context.Context, cl *kgo.Client, group string, rows []SeekRow, dry bool) error {
+func SeekPlanned(ctx context.Context, cl *kgo.Client, group string, rows []kafkaadmin.Move, dry bool) error {
 	committed, err := unused(ctx, cl, group)
 	if err != nil {
 		return err
 	}
-	for i := range rows {
-		rows[i].Before = before(committed, rows[i].Topic, rows[i].Partition)
+	for i, r := range rows {
+		rows[i].Before = kafkaadmin.MoveFrom(committed, r.Topic, r.Partition).Before
 	}
-	return move(ctx, cl, group, rows, Target{Kind: AsPlanned}, dry)
+	return move(ctx, cl, group, rows, kafkaadmin.Target{Kind: kafkaadmin.AsPlanned}, dry)
 }
 
 // unused answers what a group has committed, and refuses one with members: they
@@ -162,7 +154,7 @@ func unused(ctx context.Context, cl *kgo.Client, group string) (kadm.OffsetRespo
 }
 
 // move sets where the rows go, and commits that unless it is dry.
-func move(ctx context.Context, cl *kgo.Client, group string, rows []SeekRow, to Target, dry bool) error {
+func move(ctx context.Context, cl *kgo.Client, group string, rows []kafkaadmin.Move, to kafkaadmin.Target, dry bool) error {
 	c := kadm.NewClient(cl)
 	var topics []string
 	for _, r := range rows {
@@ -172,7 +164,7 @@ func move(ctx context.Context, cl *kgo.Client, group string, rows []SeekRow, to 
 	if err != nil {
 		return Refusal("list offsets", err, "")
 	}
-	if err := to.place(ctx, cl, rows, ends); err != nil || dry {
+	if err := resolve(ctx, cl, to, rows, ends); err != nil || dry {
 		return err
 	}
 	offsets := kadm.Offsets{}
@@ -183,10 +175,10 @@ func move(ctx context.Context, cl *kgo.Client, group string, rows []SeekRow, to 
 }
 
 // wanted lists the partitions that are to move.
-func wanted(ctx context.Context, c *kadm.Client, committed kadm.OffsetResponses, only []string) (rows []SeekRow, err error) {
+func wanted(ctx context.Context, c *kadm.Client, committed kadm.OffsetResponses, only []string) (rows []kafkaadmin.Move, err error) {
 	if len(only) == 0 {
 		for _, o := range committed.Sorted() {
-			rows = append(rows, SeekRow{o.Topic, o.Partition, o.At, 0})
+			rows = append(rows, kafkaadmin.Move{Topic: o.Topic, Partition: o.Partition, Before: o.At})
 		}
 		return rows, nil
 	}
@@ -205,17 +197,9 @@ func wanted(ctx context.Context, c *kadm.Client, committed kadm.OffsetResponses,
 		}
 		for _, p := range found[0].Partitions {
 			if !some || slices.Contains(picked, fmt.Sprint(p.Partition)) {
-				rows = append(rows, SeekRow{name, p.Partition, before(committed, name, p.Partition), 0})
+				rows = append(rows, kafkaadmin.MoveFrom(committed, name, p.Partition))
 			}
 		}
 	}
 	return rows, nil
-}
-
-// before is what was committed for a partition, or -1.
-func before(committed kadm.OffsetResponses, topic string, p int32) int64 {
-	if o, ok := committed.Lookup(topic, p); ok && o.Err == nil {
-		return o.At
-	}
-	return -1
 }

@@ -22,12 +22,6 @@ import (
 	"github.com/sluicehq/sluice/internal/topic/offsetgap/gapquery"
 )
 
-// GroupRow and MemberRow are a group and a member as describe shows them.
-type (
-	GroupRow  = kafkaadmin.Group
-	MemberRow = kafkaadmin.Member
-)
-
 // Assignment is a set of partitions as Kafka's tool writes it: orders:0,1;other:2.
 func Assignment(set kadm.TopicsSet) string {
 	var all []string
@@ -39,7 +33,7 @@ func Assignment(set kadm.TopicsSet) string {
 
 // Groups describes the groups named with where they stand. What cannot be told is
 // in the error and hides nothing else; warn is told of partitions without a leader.
-func Groups(ctx context.Context, cl *kgo.Client, warn io.Writer, names []string, anyType bool) ([]GroupRow, error) {
+func Groups(ctx context.Context, cl *kgo.Client, warn io.Writer, names []string, anyType bool) ([]kafkaadmin.Group, error) {
 	c := kadm.NewClient(cl)
 	described, failed := describeGroups(ctx, cl, names, anyType)
 	rows, topics := kafkaadmin.FetchOffsets(ctx, c, described, failed)
@@ -67,7 +61,7 @@ func Groups(ctx context.Context, cl *kgo.Client, warn io.Writer, names []string,
 }
 
 // describeGroups leaves out share and streams groups unless anyType is set, as kafka-consumer-groups does.
-func describeGroups(ctx context.Context, cl *kgo.Client, names []string, anyType bool) ([]GroupRow, map[string]error) {
+func describeGroups(ctx context.Context, cl *kgo.Client, names []string, anyType bool) ([]kafkaadmin.Group, map[string]error) {
 	if anyType {
 		return kafkaadmin.DescribeGroupsOfAnyType(ctx, cl, names)
 	}
@@ -125,7 +119,7 @@ func PrintGroups(cmd *cobra.Command, broker *BrokerFlags, form string, names []s
 	})
 }
 
-func writeGroup(w io.Writer, g GroupRow) error {
+func writeGroup(w io.Writer, g kafkaadmin.Group) error {
 	cli.Caption(w, fmt.Sprintf("%s group %s, %s, protocol %s, coordinator %d, %s, lag %s", g.Type, terminal.Escape(g.Name), g.State,
 		terminal.Escape(cli.OrDash(g.Protocol)), g.Coordinator, plural.Count(len(g.Members), "member"), sumText(g.Total, g.LagUnknown)))
 	var rows [][]string

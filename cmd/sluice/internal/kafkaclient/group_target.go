@@ -17,58 +17,42 @@ import (
 	"github.com/sluicehq/sluice/internal/topic/offsetgap/gapquery"
 )
 
-// Target is where a group's offsets are to go, or where a consumer begins.
-type Target kafkaadmin.Target
-
-// The kinds of targets.
-const (
-	ToStart       = kafkaadmin.ToStart
-	ToEnd         = kafkaadmin.ToEnd
-	ToOffset      = kafkaadmin.ToOffset
-	beforeEnd     = kafkaadmin.BeforeEnd
-	ToCommitted   = kafkaadmin.ToCommitted
-	FromCommitted = kafkaadmin.FromCommitted
-	AtTime        = kafkaadmin.AtTime
-	AsPlanned     = kafkaadmin.AsPlanned
-)
-
 // parseTarget also takes the times of "source rewind", whose local zone and "ago" only a command knows.
-func parseTarget(s string) (Target, error) {
+func parseTarget(s string) (kafkaadmin.Target, error) {
 	t, err := kafkaadmin.ParseTarget(s)
 	if err == nil {
-		return Target(t), nil
+		return t, nil
 	}
 	if !strings.HasPrefix(s, "@") {
-		return Target{}, &cli.UsageError{Err: fmt.Errorf("--to %w", err)}
+		return kafkaadmin.Target{}, &cli.UsageError{Err: fmt.Errorf("--to %w", err)}
 	}
 	r, err := rewind.ParseRequest(s, nil, time.Now())
 	if err != nil {
-		return Target{}, &cli.UsageError{Err: err}
+		return kafkaadmin.Target{}, &cli.UsageError{Err: err}
 	}
-	return Target{Kind: AtTime, N: max(r.Time.UnixMilli(), 0)}, nil
+	return kafkaadmin.Target{Kind: kafkaadmin.AtTime, N: max(r.Time.UnixMilli(), 0)}, nil
 }
 
-// offset is where a consumer begins with it.
-func (t Target) offset() kgo.Offset {
+// startAt is where a consumer begins with t.
+func startAt(t kafkaadmin.Target) kgo.Offset {
 	at := kgo.NewOffset()
 	switch t.Kind {
-	case ToStart:
+	case kafkaadmin.ToStart:
 		return at.AtStart()
-	case ToEnd:
+	case kafkaadmin.ToEnd:
 		return at.AtEnd()
-	case beforeEnd:
+	case kafkaadmin.BeforeEnd:
 		return at.AtEnd().Relative(-t.N)
-	case AtTime:
+	case kafkaadmin.AtTime:
 		return at.AfterMilli(t.N)
-	case ToCommitted:
+	case kafkaadmin.ToCommitted:
 		return at.AtCommitted()
 	}
 	return at.At(t.N)
 }
 
-// place sets where each row goes, between the start of its partition and its end in
-// ends.
-func (t Target) place(ctx context.Context, cl *kgo.Client, rows []SeekRow, ends kadm.ListedOffsets) error {
+// resolve sets where t takes each row, between the start of its partition and its end in ends.
+func resolve(ctx context.Context, cl *kgo.Client, t kafkaadmin.Target, rows []kafkaadmin.Move, ends kadm.ListedOffsets) error {
 	c := kadm.NewClient(cl)
 	topics := slices.Collect(maps.Keys(ends))
 	starts, err := listOffsets(ctx, c.ListStartOffsets, topics)
@@ -76,18 +60,18 @@ func (t Target) place(ctx context.Context, cl *kgo.Client, rows []SeekRow, ends 
 		return Refusal("list offsets", err, "")
 	}
 	bounds := kafkaadmin.Bounds{Starts: starts, Ends: ends}
-	if t.Kind == AtTime {
+	if t.Kind == kafkaadmin.AtTime {
 		if bounds.Times, err = c.ListOffsetsAfterMilli(ctx, t.N, topics...); err != nil {
 			return Refusal("list offsets", err, "")
 		}
 	}
-	if kafkaadmin.Target(t).Relative() {
+	if t.Relative() {
 		if bounds.Gaps, err = gapquery.All(ctx, cl, ends); err != nil {
 			return Refusal("list offset gaps", err, "")
 		}
 	}
 	for i := range rows {
-		if rows[i].After, err = kafkaadmin.Target(t).Resolve(kafkaadmin.Move(rows[i]), bounds); err != nil {
+		if rows[i].After, err = t.Resolve(rows[i], bounds); err != nil {
 			return err
 		}
 	}

@@ -3,13 +3,15 @@ package kafkaclient
 import (
 	"testing"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/kafka/kafkaadmin"
 )
 
 func TestPlacesInATopicAreRead(t *testing.T) {
-	for s, want := range map[string]Target{
-		"start": {Kind: ToStart}, "end": {Kind: ToEnd}, "12": {ToOffset, 12}, "-3": {beforeEnd, 3}, "+4": {FromCommitted, 4}, "~5": {FromCommitted, -5},
-		"@1000": {AtTime, 1000}, "@1970-01-01T00:00:02Z": {AtTime, 2000},
-		"@2026-11-22": {AtTime, time.Date(2026, 11, 22, 0, 0, 0, 0, time.Local).UnixMilli()}, "@1960-01-01": {AtTime, 0},
+	for s, want := range map[string]kafkaadmin.Target{
+		"start": {Kind: kafkaadmin.ToStart}, "end": {Kind: kafkaadmin.ToEnd}, "12": {Kind: kafkaadmin.ToOffset, N: 12}, "-3": {Kind: kafkaadmin.BeforeEnd, N: 3}, "+4": {Kind: kafkaadmin.FromCommitted, N: 4}, "~5": {Kind: kafkaadmin.FromCommitted, N: -5},
+		"@1000": {Kind: kafkaadmin.AtTime, N: 1000}, "@1970-01-01T00:00:02Z": {Kind: kafkaadmin.AtTime, N: 2000},
+		"@2026-11-22": {Kind: kafkaadmin.AtTime, N: time.Date(2026, 11, 22, 0, 0, 0, 0, time.Local).UnixMilli()}, "@1960-01-01": {Kind: kafkaadmin.AtTime, N: 0},
 	} {
 		if got, err := parseTarget(s); err != nil || got != want {
 			t.Errorf("%s: %+v %v, want %+v", s, got, err, want)

@@ -3,6 +3,8 @@ package kafkaclient
 import (
 	"context"
 	"fmt"
+	"io"
+	"maps"
 	"slices"
 	"strings"
 
@@ -11,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
 
@@ -129,4 +132,42 @@ func trimOffset(s string) (int64, error) {
 		return 0, &cli.UsageError{Err: fmt.Errorf("--before %q: want an offset, or end", s)}
 	}
 	return at, nil
+}
+
+// ScalePartitions changes the partition count of topic.
+func ScalePartitions(cmd *cobra.Command, broker *BrokerFlags, form, topic string, partitions int, dry bool) error {
+	return broker.Asked(cmd, func(ctx context.Context, c *kadm.Client) error {
+		before, err := Topics(ctx, c, topic)
+		if err != nil {
+			return err
+		}
+		update, done := c.UpdatePartitions, "has"
+		if dry {
+			update, done = c.ValidateUpdatePartitions, "would have"
+		}
+		answers, err := update(ViaAnyBroker(ctx), partitions, topic)
+		if err != nil {
+			return Refusal("scale topic "+topic, err, "")
+		}
+		if a, err := answers.On(topic, func(a *kadm.CreatePartitionsResponse) error { return a.Err }); err != nil {
+			return Refusal("scale topic "+topic, err, a.ErrMessage)
+		}
+		if partitions < len(before[0].Partitions) {
+			done = "will shrink to"
+			_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "partitions from %d on stay in use until all of them are empty: stop the producers, then wait for retention, "+
+				"or delete the records of each with sluice topic trim %s --partition N --before end --yes\n", partitions, topic)
+		}
+		return cli.Did(cmd, form, map[string]any{"topic": topic, "partitions": partitions, "before": len(before[0].Partitions)},
+			"%s %s %s (before: %d)", topic, done, plural.Count(partitions, "partition"), len(before[0].Partitions))
+	})
+}
+
+// RemarkNoEffect says which of the configs that were set have no effect.
+func RemarkNoEffect(w io.Writer, entityType string, set map[string]*string) {
+	table := map[string]configs.Table{"topics": configs.Topic, "brokers": configs.Broker, "groups": configs.Group}[entityType]
+	for _, name := range slices.Sorted(maps.Keys(set)) {
+		if remark := table.Remark(name); remark != "" {
+			_, _ = fmt.Fprintln(w, "warning:", remark)
+		}
+	}
 }

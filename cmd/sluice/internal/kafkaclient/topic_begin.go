@@ -10,17 +10,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/internal/kafka/kafkaadmin"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
 // begin is where a partition is begun without a committed offset: where was asked
 // for, else where auto.offset.reset says, else the command's default.
-func (r Reading) begin(reset string) Target {
+func (r Reading) begin(reset string) kafkaadmin.Target {
 	switch {
 	case r.Asked || reset == "":
 		return r.At
 	case reset == "none":
-		return Target{Kind: ToCommitted}
+		return kafkaadmin.Target{Kind: kafkaadmin.ToCommitted}
 	}
 	at, _ := ParseOffset(reset) // its words were checked
 	return at
@@ -58,9 +59,9 @@ func (r Reading) noteBegin(ctx context.Context, cl *kgo.Client, c *clientprops.C
 func (r Reading) begins(ctx context.Context, ac *kadm.Client, c *clientprops.Client, topics []string) (kadm.Offsets, error) {
 	list := readableEnds(ac, c)
 	switch {
-	case r.At.Kind == ToStart:
+	case r.At.Kind == kafkaadmin.ToStart:
 		list = ac.ListStartOffsets
-	case r.At.Kind != ToEnd:
+	case r.At.Kind != kafkaadmin.ToEnd:
 		return nil, nil // no position that Kafka's consumer could have
 	}
 	known, err := ac.FetchOffsetsForTopics(kadm.RequireStable(ctx), c.Group, topics...)

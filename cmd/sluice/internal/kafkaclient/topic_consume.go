@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/kafka/kafkaadmin"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/topologies/clientprops"
@@ -97,12 +98,12 @@ func optional(b []byte) *string {
 }
 
 // ParseOffset reads start, end, N, -N and @TIME.
-func ParseOffset(s string) (Target, error) {
+func ParseOffset(s string) (kafkaadmin.Target, error) {
 	if s == "beginning" {
 		s = "start"
 	}
 	at, err := parseTarget(s)
-	if err != nil || at.Kind == FromCommitted {
+	if err != nil || at.Kind == kafkaadmin.FromCommitted {
 		return at, &cli.UsageError{Err: fmt.Errorf("--offset %s: want start, end, N, -N, or a time such as @2026-11-22T10:00:00Z or @-2h", s)}
 	}
 	return at, nil
@@ -115,7 +116,7 @@ type Reading struct {
 	Pattern   bool // the topics are regular expressions
 	Group     string
 	Partition int32
-	At        Target
+	At        kafkaadmin.Target
 	Asked     bool // for at; else auto.offset.reset comes first
 	Most      int64
 	Idle      time.Duration // ends when nothing has come for so long; 0 is never
@@ -222,7 +223,7 @@ func (r Reading) options(cmd *cobra.Command, c *clientprops.Client) ([]kgo.Opt, 
 	if err != nil {
 		return nil, err
 	}
-	options := append(c.Options, kgo.ConsumeResetOffset(r.At.offset()))
+	options := append(c.Options, kgo.ConsumeResetOffset(startAt(r.At)))
 	if r.Pattern {
 		options = append(options, kgo.ConsumeRegex())
 	}
@@ -236,7 +237,7 @@ func (r Reading) options(cmd *cobra.Command, c *clientprops.Client) ([]kgo.Opt, 
 	case r.Partition >= 0:
 		parts := map[string]map[int32]kgo.Offset{}
 		for _, t := range r.Topics {
-			parts[t] = map[int32]kgo.Offset{r.Partition: starts.of(t, r.Partition, r.At.offset())}
+			parts[t] = map[int32]kgo.Offset{r.Partition: starts.of(t, r.Partition, startAt(r.At))}
 		}
 		return append(options, kgo.ConsumePartitions(parts)), nil
 	case c.Group != "":

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/kafka/kafkaadmin"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
@@ -55,9 +56,9 @@ func (r Reading) unread(ctx context.Context, cl *kgo.Client, c *clientprops.Clie
 			return nil, Refusal("fetch offsets of group "+c.Group, err, "")
 		}
 	}
-	var resumed, begun []SeekRow
+	var resumed, begun []kafkaadmin.Move
 	ends.Each(func(o kadm.ListedOffset) {
-		row := SeekRow{Topic: o.Topic, Partition: o.Partition, Before: before(committed, o.Topic, o.Partition)}
+		row := kafkaadmin.MoveFrom(committed, o.Topic, o.Partition)
 		switch {
 		case r.Partition >= 0 && o.Partition != r.Partition:
 		case row.Before >= 0:
@@ -66,10 +67,10 @@ func (r Reading) unread(ctx context.Context, cl *kgo.Client, c *clientprops.Clie
 			begun = append(begun, row)
 		}
 	})
-	if err := (Target{Kind: ToCommitted}).place(ctx, cl, resumed, ends); err != nil {
+	if err := resolve(ctx, cl, kafkaadmin.Target{Kind: kafkaadmin.ToCommitted}, resumed, ends); err != nil {
 		return nil, err
 	}
-	if err := r.At.place(ctx, cl, begun, ends); err != nil {
+	if err := resolve(ctx, cl, r.At, begun, ends); err != nil {
 		return nil, err
 	}
 	left := Unread{}

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/internal/kafka/kafkaadmin"
 	"github.com/sluicehq/sluice/internal/topic/offsetgap/gapquery"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
@@ -17,7 +18,7 @@ type startOffsets map[string]map[int32]kgo.Offset
 // acrossGaps resolves --offset -N for the topics in which it reaches an offset gap, as the client
 // would count the gap's offsets. It has all partitions of such a topic.
 func (r Reading) acrossGaps(ctx context.Context, c *clientprops.Client) (startOffsets, error) {
-	if r.At.Kind != beforeEnd || r.Pattern {
+	if r.At.Kind != kafkaadmin.BeforeEnd || r.Pattern {
 		return nil, nil
 	}
 	cl, err := Dial(ctx, c.Servers, c.Options...)
@@ -39,7 +40,7 @@ func (r Reading) acrossGaps(ctx context.Context, c *clientprops.Client) (startOf
 		}
 		offsets := map[int32]kgo.Offset{}
 		for _, p := range found[0].Partitions {
-			offsets[p.Partition] = r.At.offset()
+			offsets[p.Partition] = startAt(r.At)
 			end := ends[topic][p.Partition].Offset
 			if at := gaps[topic][p.Partition].Shift(end, -r.At.N); at < end-r.At.N {
 				offsets[p.Partition] = kgo.NewOffset().At(max(at, p.Start, 0))

@@ -8,7 +8,7 @@ import (
 	"io"
 	"strconv"
 
-	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/kafka/kafkaadmin"
 	"github.com/sluicehq/sluice/internal/text/textfile"
 )
 
@@ -16,14 +16,14 @@ const resetPlanMax = 64 << 20 // bytes
 
 // readResetPlan reads where groups are to go, as kafka-consumer-groups.sh writes it:
 // group,topic,partition,offset, and for a single group also without its name.
-func readResetPlan(path string, groups []string) (map[string][]kafkaclient.SeekRow, error) {
+func readResetPlan(path string, groups []string) (map[string][]kafkaadmin.Move, error) {
 	text, err := textfile.Read(path, resetPlanMax)
 	if err != nil {
 		return nil, err
 	}
 	lines := csv.NewReader(bytes.NewReader(text))
 	lines.TrimLeadingSpace = true
-	plan := map[string][]kafkaclient.SeekRow{}
+	plan := map[string][]kafkaadmin.Move{}
 	for {
 		cells, err := lines.Read()
 		if errors.Is(err, io.EOF) {
@@ -44,7 +44,7 @@ func readResetPlan(path string, groups []string) (map[string][]kafkaclient.SeekR
 		if err != nil || err2 != nil {
 			return nil, fmt.Errorf("%s:%d: partition %q and offset %q: want numbers", path, line, cells[2], cells[3])
 		}
-		plan[cells[0]] = append(plan[cells[0]], kafkaclient.SeekRow{Topic: cells[1], Partition: int32(partition), After: offset})
+		plan[cells[0]] = append(plan[cells[0]], kafkaadmin.Move{Topic: cells[1], Partition: int32(partition), After: offset})
 	}
 }
 

@@ -12,12 +12,12 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/kafka/kafkaadmin"
 	"github.com/sluicehq/sluice/internal/kafka/nullable"
 	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/topologies/clientprops"
@@ -81,7 +81,8 @@ func newKafkaConfigs() *cobra.Command {
 			case quotas:
 				err = alterQuotas(ctx, kadm.NewClient(cl), of, added, removed)
 			default:
-				err = k.alter(ctx, of.names[0], added, removed)
+				err = kafkaadmin.AlterConfigs(ctx, to, k.resource(), of.names[0], added, removed)
+				err = configsRefusal("alter configs", cmp.Or(of.names[0], "the default"), err)
 			}
 			if err == nil {
 				fmt.Fprintf(k.out, "Completed updating %s.\n", terminal.Escape(of.String()))
@@ -211,38 +212,29 @@ func (k configs) describe(ctx context.Context, names []string, all bool) (err er
 }
 
 func (k configs) describeOne(ctx context.Context, name string, all bool) error {
-	q := kmsg.NewPtrDescribeConfigsRequest()
-	one := kmsg.NewDescribeConfigsRequestResource()
-	one.ResourceType, one.ResourceName = k.resource(), name
-	q.Resources, q.IncludeSynonyms = append(q.Resources, one), true
-	answer, err := q.RequestWith(ctx, k.cl)
+	described, err := kafkaadmin.DescribeConfigs(ctx, k.cl, k.resource(), name)
 	if err != nil {
-		return kafkaclient.Refusal("describe configs", err, "")
+		return configsRefusal("describe configs", name, err)
 	}
-	for _, r := range answer.Resources {
-		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-			return kafkaclient.Refusal("describe configs of "+name, err, nullable.OrEmpty(r.ErrorMessage))
+	which := "Dynamic"
+	if all {
+		which = "All"
+	}
+	if name == "" {
+		fmt.Fprintf(k.out, "Default configs for %s in the cluster are:\n", k.kind)
+	} else {
+		fmt.Fprintf(k.out, "%s configs for %s %s are:\n", which, strings.TrimSuffix(k.kind, "s"), terminal.Escape(name))
+	}
+	for _, c := range described {
+		if !all && c.Source != k.own(name) {
+			continue
 		}
-		which := "Dynamic"
-		if all {
-			which = "All"
+		var synonyms []string
+		for _, s := range c.ConfigSynonyms {
+			synonyms = append(synonyms, fmt.Sprintf("%s:%s=%s", sourceName(s.Source), s.Name, nullable.OrEmpty(s.Value)))
 		}
-		if name == "" {
-			fmt.Fprintf(k.out, "Default configs for %s in the cluster are:\n", k.kind)
-		} else {
-			fmt.Fprintf(k.out, "%s configs for %s %s are:\n", which, strings.TrimSuffix(k.kind, "s"), terminal.Escape(name))
-		}
-		for _, c := range r.Configs {
-			if !all && c.Source != k.own(name) {
-				continue
-			}
-			var synonyms []string
-			for _, s := range c.ConfigSynonyms {
-				synonyms = append(synonyms, fmt.Sprintf("%s:%s=%s", sourceName(s.Source), s.Name, nullable.OrEmpty(s.Value)))
-			}
-			fmt.Fprintf(k.out, "  %s=%s sensitive=%s synonyms={%s}\n", c.Name, terminal.Escape(nullable.OrEmpty(c.Value)), strconv.FormatBool(c.IsSensitive),
-				terminal.Escape(strings.Join(synonyms, ", ")))
-		}
+		fmt.Fprintf(k.out, "  %s=%s sensitive=%s synonyms={%s}\n", c.Name, terminal.Escape(nullable.OrEmpty(c.Value)), strconv.FormatBool(c.IsSensitive),
+			terminal.Escape(strings.Join(synonyms, ", ")))
 	}
 	return nil
 }
@@ -255,30 +247,10 @@ func sourceName(s kmsg.ConfigSource) string {
 	return s.String()
 }
 
-func (k configs) alter(ctx context.Context, name string, add map[string]*string, remove []string) error {
-	q := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	one := kmsg.NewIncrementalAlterConfigsRequestResource()
-	one.ResourceType, one.ResourceName = k.resource(), name
-	change := func(op kmsg.IncrementalAlterConfigOp, name string, value *string) {
-		c := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-		c.Op, c.Name, c.Value = op, name, value
-		one.Configs = append(one.Configs, c)
+// configsRefusal names the entity only if the broker has refused: a failed connection is not its fault.
+func configsRefusal(what, name string, err error) error {
+	if _, refused := errors.AsType[*kafkaadmin.RefusedError](err); refused {
+		what += " of " + name
 	}
-	for name, value := range add {
-		change(kmsg.IncrementalAlterConfigOpSet, name, value)
-	}
-	for _, name := range remove {
-		change(kmsg.IncrementalAlterConfigOpDelete, name, nil)
-	}
-	q.Resources = append(q.Resources, one)
-	answer, err := q.RequestWith(ctx, k.cl)
-	if err != nil {
-		return kafkaclient.Refusal("alter configs", err, "")
-	}
-	for _, r := range answer.Resources {
-		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-			return kafkaclient.Refusal("alter configs of "+cmp.Or(name, "the default"), err, nullable.OrEmpty(r.ErrorMessage))
-		}
-	}
-	return nil
+	return kafkaclient.Refusal(what, err, "")
 }

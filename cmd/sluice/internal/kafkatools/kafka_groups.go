@@ -184,9 +184,9 @@ func oneOf(flag, list string, known ...string) (found []string, err error) {
 // kafkaDescribeGroups prints those groups that can be described, and answers why
 // the others cannot.
 func kafkaDescribeGroups(ctx context.Context, cmd *cobra.Command, cl *kgo.Client, names []string) error {
-	var found []kafkaclient.GroupRow
+	var found []kafkaadmin.Group
 	var failed error
-	members, state := cmd.Flags().Changed("members"), cmd.Flags().Changed("state")
+	members, state, verbose := cmd.Flags().Changed("members"), cmd.Flags().Changed("state"), cmd.Flags().Changed("verbose")
 	if members || state {
 		var why map[string]error
 		found, why = kafkaadmin.DescribeGroups(ctx, kadm.NewClient(cl), names, false)
@@ -198,31 +198,14 @@ func kafkaDescribeGroups(ctx context.Context, cmd *cobra.Command, cl *kgo.Client
 		var rows [][]string
 		switch {
 		case members:
-			rows = kafkaMembers(g, cmd.Flags().Changed("verbose"))
+			rows = kafkaMembers(g, verbose)
 		case state:
-			rows = [][]string{
-				{"GROUP", "COORDINATOR (ID)", "ASSIGNMENT-STRATEGY", "STATE", "#MEMBERS"},
-				{g.Name, fmt.Sprintf("%s  (%d)", g.Address, g.Coordinator), cli.OrDash(g.Protocol), g.State, fmt.Sprint(len(g.Members))},
-			}
+			rows = kafkaState(g, verbose)
 		default:
 			if len(g.Members) == 0 {
 				fmt.Fprintf(cmd.ErrOrStderr(), "Consumer group '%s' has no active members.\n", terminal.Escape(g.Name))
 			}
-			rows = [][]string{{"GROUP", "TOPIC", "PARTITION", "CURRENT-OFFSET", "LOG-END-OFFSET", "LAG", "CONSUMER-ID", "HOST", "CLIENT-ID"}}
-			for _, p := range g.Lag {
-				rows = append(rows, []string{g.Name, p.Topic, fmt.Sprint(p.Partition), kafkaclient.Known(p.Committed), kafkaclient.Known(p.End), kafkaclient.Known(p.Lag),
-					cli.OrDash(p.Member), cli.OrDash(p.Host), cli.OrDash(p.Client)})
-			}
-		}
-		if cmd.Flags().Changed("verbose") && !members {
-			add := addLeaderEpochs
-			if state {
-				add = addGroupEpochs
-			}
-			if err := add(ctx, kadm.NewClient(cl), g, rows); err != nil {
-				failed = errors.Join(failed, kafkaclient.Refusal("describe the epochs of group "+g.Name, err, ""))
-				continue
-			}
+			rows = kafkaOffsets(g, verbose)
 		}
 		// Kafka's tool has an empty line before each group.
 		if err := cli.PlainTable(cmd.OutOrStdout(), "", rows); err != nil {
@@ -232,12 +215,44 @@ func kafkaDescribeGroups(ctx context.Context, cmd *cobra.Command, cl *kgo.Client
 	return failed
 }
 
+// kafkaState is a group's state under its head. verbose adds the epochs, of which a classic group has none.
+func kafkaState(g kafkaadmin.Group, verbose bool) [][]string {
+	epoch, targetEpoch := "-", "-"
+	if g.Type == "consumer" {
+		epoch, targetEpoch = fmt.Sprint(g.GroupEpoch), fmt.Sprint(g.Epoch)
+	}
+	return withVerboseColumns(verbose, 4, 6, [][]string{
+		{"GROUP", "COORDINATOR (ID)", "ASSIGNMENT-STRATEGY", "STATE", "GROUP-EPOCH", "TARGET-ASSIGNMENT-EPOCH", "#MEMBERS"},
+		{g.Name, fmt.Sprintf("%s  (%d)", g.Address, g.Coordinator), cli.OrDash(g.Protocol), g.State, epoch, targetEpoch, fmt.Sprint(len(g.Members))},
+	})
+}
+
+// kafkaOffsets are a group's offsets under their head. verbose adds their leader epochs.
+func kafkaOffsets(g kafkaadmin.Group, verbose bool) [][]string {
+	rows := [][]string{{"GROUP", "TOPIC", "PARTITION", "LEADER-EPOCH", "CURRENT-OFFSET", "LOG-END-OFFSET", "LAG", "CONSUMER-ID", "HOST", "CLIENT-ID"}}
+	for _, p := range g.Lag {
+		rows = append(rows, []string{g.Name, p.Topic, fmt.Sprint(p.Partition), kafkaclient.Known(int64(p.LeaderEpoch)),
+			kafkaclient.Known(p.Committed), kafkaclient.Known(p.End), kafkaclient.Known(p.Lag), cli.OrDash(p.Member), cli.OrDash(p.Host), cli.OrDash(p.Client)})
+	}
+	return withVerboseColumns(verbose, 3, 4, rows)
+}
+
+// withVerboseColumns keeps the columns [from, to) of rows only if verbose.
+func withVerboseColumns(verbose bool, from, to int, rows [][]string) [][]string {
+	if !verbose {
+		for i, row := range rows {
+			rows[i] = slices.Delete(row, from, to)
+		}
+	}
+	return rows
+}
+
 // kafkaMembers are a group's members under their head. verbose adds what they have
 // and what they shall have, and who speaks which protocol where that differs.
-func kafkaMembers(g kafkaclient.GroupRow, verbose bool) [][]string {
-	named := slices.ContainsFunc(g.Members, func(m kafkaclient.MemberRow) bool { return m.Instance != "" })
-	classic := func(m kafkaclient.MemberRow) bool { return m.Newer != nil && m.Newer.Classic }
-	upgraded := func(m kafkaclient.MemberRow) bool { return !classic(m) }
+func kafkaMembers(g kafkaadmin.Group, verbose bool) [][]string {
+	named := slices.ContainsFunc(g.Members, func(m kafkaadmin.Member) bool { return m.Instance != "" })
+	classic := func(m kafkaadmin.Member) bool { return m.Newer != nil && m.Newer.Classic }
+	upgraded := func(m kafkaadmin.Member) bool { return !classic(m) }
 	mixed := slices.ContainsFunc(g.Members, classic) && slices.ContainsFunc(g.Members, upgraded)
 	row := func(group, id, instance, host, client, count string, more ...string) []string {
 		cells := []string{group, id}
@@ -276,8 +291,8 @@ func kafkaReset(ctx context.Context, cmd *cobra.Command, cl *kgo.Client, names, 
 	if execute && f.Changed("dry-run") {
 		return &cli.UsageError{Err: errors.New("kafka-consumer-groups --reset-offsets: want one of --dry-run and --execute")}
 	}
-	var plan map[string][]kafkaclient.SeekRow
-	if to.Kind == kafkaclient.AsPlanned {
+	var plan map[string][]kafkaadmin.Move
+	if to.Kind == kafkaadmin.AsPlanned {
 		path, _ := f.GetString("from-file")
 		if plan, err = readResetPlan(path, names); err != nil {
 			return err
@@ -290,7 +305,7 @@ func kafkaReset(ctx context.Context, cmd *cobra.Command, cl *kgo.Client, names, 
 	for _, g := range names {
 		rows, err := plan[g], error(nil)
 		switch {
-		case to.Kind != kafkaclient.AsPlanned:
+		case to.Kind != kafkaadmin.AsPlanned:
 			rows, err = kafkaclient.Seek(ctx, cl, g, only, to, !execute)
 		case len(rows) == 0:
 			err = fmt.Errorf("group %s: the --from-file has no offsets for it", g)
@@ -320,39 +335,39 @@ func kafkaReset(ctx context.Context, cmd *cobra.Command, cl *kgo.Client, names, 
 }
 
 // resetTarget is where the flags of --reset-offsets say.
-func resetTarget(cmd *cobra.Command) (kafkaclient.Target, error) {
+func resetTarget(cmd *cobra.Command) (kafkaadmin.Target, error) {
 	f := cmd.Flags()
 	which, err := oneAction(cmd, "to-earliest", "to-latest", "to-current", "to-offset", "shift-by", "to-datetime", "by-duration", "from-file")
 	if err != nil {
-		return kafkaclient.Target{}, err
+		return kafkaadmin.Target{}, err
 	}
 	switch which {
 	case "to-earliest":
-		return kafkaclient.Target{Kind: kafkaclient.ToStart}, nil
+		return kafkaadmin.Target{Kind: kafkaadmin.ToStart}, nil
 	case "to-latest":
-		return kafkaclient.Target{Kind: kafkaclient.ToEnd}, nil
+		return kafkaadmin.Target{Kind: kafkaadmin.ToEnd}, nil
 	case "from-file":
-		return kafkaclient.Target{Kind: kafkaclient.AsPlanned}, nil
+		return kafkaadmin.Target{Kind: kafkaadmin.AsPlanned}, nil
 	case "to-current":
-		return kafkaclient.Target{Kind: kafkaclient.ToCommitted}, nil
+		return kafkaadmin.Target{Kind: kafkaadmin.ToCommitted}, nil
 	case "to-offset":
 		n, err := f.GetInt64("to-offset")
-		return kafkaclient.Target{Kind: kafkaclient.ToOffset, N: n}, err
+		return kafkaadmin.Target{Kind: kafkaadmin.ToOffset, N: n}, err
 	case "shift-by":
 		n, err := f.GetInt64("shift-by")
-		return kafkaclient.Target{Kind: kafkaclient.FromCommitted, N: n}, err
+		return kafkaadmin.Target{Kind: kafkaadmin.FromCommitted, N: n}, err
 	case "by-duration":
 		s, _ := f.GetString("by-duration")
 		d, err := isoDuration(s)
-		return kafkaclient.Target{Kind: kafkaclient.AtTime, N: time.Now().Add(-d).UnixMilli()}, err
+		return kafkaadmin.Target{Kind: kafkaadmin.AtTime, N: time.Now().Add(-d).UnixMilli()}, err
 	}
 	s, _ := f.GetString("to-datetime")
 	for _, layout := range []string{"2006-01-02T15:04:05.000", "2006-01-02T15:04:05", "2006-01-02T15:04:05.000Z07:00", time.RFC3339} {
 		if t, err := time.Parse(layout, s); err == nil {
-			return kafkaclient.Target{Kind: kafkaclient.AtTime, N: t.UnixMilli()}, nil
+			return kafkaadmin.Target{Kind: kafkaadmin.AtTime, N: t.UnixMilli()}, nil
 		}
 	}
-	return kafkaclient.Target{}, &cli.UsageError{Err: fmt.Errorf("--to-datetime %s: want YYYY-MM-DDTHH:mm:SS.sss", s)}
+	return kafkaadmin.Target{}, &cli.UsageError{Err: fmt.Errorf("--to-datetime %s: want YYYY-MM-DDTHH:mm:SS.sss", s)}
 }
 
 // isoDuration reads PnDTnHnMnS, as java.time.Duration does.

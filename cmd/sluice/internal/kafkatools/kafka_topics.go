@@ -16,11 +16,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
-	"github.com/sluicehq/sluice/internal/kafka/nullable"
+	"github.com/sluicehq/sluice/internal/kafka/kafkaadmin"
 	"github.com/sluicehq/sluice/internal/text/terminal"
 )
 
@@ -67,7 +66,8 @@ func newKafkaTopics() *cobra.Command {
 		return broker.Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
 			out := cmd.OutOrStdout()
 			if action == "create" {
-				return kafkaCreate(ctx, cl, out, cmd.ErrOrStderr(), newTopicRequest(*topic, *partitions, *replicas, placed), *config, *notExists)
+				t := kafkaadmin.NewTopic{Name: *topic, Partitions: *partitions, Replicas: *replicas, Assignment: placed}
+				return kafkaCreate(ctx, cl, out, cmd.ErrOrStderr(), t, *config, *notExists)
 			}
 			c := kadm.NewClient(cl)
 			found, err := matching(ctx, c, *topic, *id, *noInternal)
@@ -135,46 +135,32 @@ func parseAssignment(text string) (placed [][]int32, err error) {
 	return placed, nil
 }
 
-func newTopicRequest(topic string, partitions int32, replicas int16, placed [][]int32) kmsg.CreateTopicsRequestTopic {
-	q := kmsg.NewCreateTopicsRequestTopic()
-	q.Topic, q.NumPartitions, q.ReplicationFactor = topic, partitions, replicas
-	for p, brokers := range placed {
-		a := kmsg.NewCreateTopicsRequestTopicReplicaAssignment()
-		a.Partition, a.Replicas = int32(p), brokers
-		q.ReplicaAssignment = append(q.ReplicaAssignment, a)
-	}
-	return q
-}
-
-func kafkaCreate(ctx context.Context, cl *kgo.Client, w, remarks io.Writer, topic kmsg.CreateTopicsRequestTopic, config []string, fine bool) error {
-	configs, err := kafkaclient.Pairs("config", config)
-	if err != nil {
+func kafkaCreate(ctx context.Context, cl *kgo.Client, w, remarks io.Writer, topic kafkaadmin.NewTopic, config []string, fine bool) (err error) {
+	if topic.Configs, err = kafkaclient.Pairs("config", config); err != nil {
 		return err
 	}
-	for name, value := range configs {
-		c := kmsg.NewCreateTopicsRequestTopicConfig()
-		c.Name, c.Value = name, value
-		topic.Configs = append(topic.Configs, c)
+	create := func() error {
+		return kafkaclient.Refusal("create topic "+topic.Name, kafkaadmin.CreateTopic(kafkaclient.ViaAnyBroker(ctx), cl, topic, createTimeoutMs), "")
 	}
-	err = createTopic(ctx, cl, topic)
+	err = create()
 	tooFewBrokers := func(err error) bool { return errors.Is(err, kerr.InvalidReplicationFactor) }
 	if tooFewBrokers(err) {
 		wait := cli.Wait{For: "more brokers", Limit: joinGrace, Retriable: tooFewBrokers, Notes: remarks}
 		// A request that is under way may outlast the grace period.
-		err = wait.Until(ctx, func(context.Context) error { return createTopic(ctx, cl, topic) })
+		err = wait.Until(ctx, func(context.Context) error { return create() })
 	}
 	switch exists := errors.Is(err, kerr.TopicAlreadyExists); {
 	case exists && fine:
 		return nil
 	case exists:
-		printTopicError(w, topic.Topic, "already exists.")
+		printTopicError(w, topic.Name, "already exists.")
 		return fmt.Errorf("%w (TopicExistsException)", err)
 	case err != nil:
 		return err
 	}
-	fmt.Fprintf(w, "Created topic %s.\n", topic.Topic)
-	kafkaclient.RemarkTwoReplicas(ctx, cl, remarks, topic.Topic)
-	kafkaclient.RemarkNoEffect(remarks, "topics", configs)
+	fmt.Fprintf(w, "Created topic %s.\n", topic.Name)
+	kafkaclient.RemarkTwoReplicas(ctx, cl, remarks, topic.Name)
+	kafkaclient.RemarkNoEffect(remarks, "topics", topic.Configs)
 	return nil
 }
 
@@ -182,20 +168,8 @@ func kafkaCreate(ctx context.Context, cl *kgo.Client, w, remarks io.Writer, topi
 // but the start of its JVM gives them some seconds to join.
 const joinGrace = 10 * time.Second
 
-func createTopic(ctx context.Context, cl *kgo.Client, topic kmsg.CreateTopicsRequestTopic) error {
-	q := kmsg.NewPtrCreateTopicsRequest()
-	q.Topics = append(q.Topics, topic)
-	answer, err := q.RequestWith(kafkaclient.ViaAnyBroker(ctx), cl)
-	if err != nil {
-		return kafkaclient.Refusal("create topic "+topic.Topic, err, "")
-	}
-	for _, t := range answer.Topics {
-		if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
-			return kafkaclient.Refusal("create topic "+topic.Topic, err, nullable.OrEmpty(t.ErrorMessage))
-		}
-	}
-	return nil
-}
+// How long a broker may take to create a topic, and to add partitions.
+const createTimeoutMs, growTimeoutMs = 60_000, 15_000
 
 // printTopicError prints the line that scripts look for in the standard output of Kafka's tool.
 func printTopicError(w io.Writer, topic, problem string) {
@@ -211,25 +185,8 @@ func kafkaGrow(ctx context.Context, cl *kgo.Client, t kafkaclient.TopicRow, part
 	if partitions < 1 {
 		return &cli.UsageError{Err: errors.New("kafka-topics --alter: want --partitions")}
 	}
-	topic := kmsg.NewCreatePartitionsRequestTopic()
-	topic.Topic, topic.Count = t.Name, partitions
-	for _, brokers := range placed[min(len(t.Partitions), len(placed)):] {
-		a := kmsg.NewCreatePartitionsRequestTopicAssignment()
-		a.Replicas = brokers
-		topic.Assignment = append(topic.Assignment, a)
-	}
-	q := kmsg.NewPtrCreatePartitionsRequest()
-	q.Topics = append(q.Topics, topic)
-	answer, err := q.RequestWith(kafkaclient.ViaAnyBroker(ctx), cl)
-	if err != nil {
-		return kafkaclient.Refusal("alter topic "+t.Name, err, "")
-	}
-	for _, a := range answer.Topics {
-		if err := kerr.ErrorForCode(a.ErrorCode); err != nil {
-			return kafkaclient.Refusal("alter topic "+t.Name, err, nullable.OrEmpty(a.ErrorMessage))
-		}
-	}
-	return nil
+	added := placed[min(len(t.Partitions), len(placed)):]
+	return kafkaclient.Refusal("alter topic "+t.Name, kafkaadmin.ScaleTopic(kafkaclient.ViaAnyBroker(ctx), cl, t.Name, partitions, added, growTimeoutMs), "")
 }
 
 // matching are the topics whose whole name matches the expression.

@@ -98,9 +98,10 @@ func (q PreviewQuery) Preview(ctx context.Context, cl *kgo.Client) (ResetPreview
 	preview := ResetPreview{Name: q.name}
 	for _, t := range q.chosen(committed, b).Sorted() {
 		for _, p := range t.Partitions {
-			o := PreviewedOffset{OffsetChange: OffsetChange{Topic: t.Topic, Partition: p, Before: committedIn(committed, t.Topic, p)}}
+			m := kafkaadmin.MoveFrom(committed, t.Topic, p)
+			o := PreviewedOffset{OffsetChange: OffsetChange{Topic: t.Topic, Partition: p, Before: m.Before}}
 			if o.Start, o.End, err = b.Range(t.Topic, p); err == nil {
-				o.After, err = q.to.Resolve(kafkaadmin.Move{Topic: t.Topic, Partition: p, Before: o.Before}, b)
+				o.After, err = q.to.Resolve(m, b)
 			}
 			if err != nil {
 				return ResetPreview{}, localclient.Invalid("%v", err)
@@ -154,7 +155,7 @@ func (r GroupReset) Apply(ctx context.Context, cl *kgo.Client) error {
 		return err
 	}
 	for _, o := range r.Partitions {
-		if err := o.check(committedIn(committed, o.Topic, o.Partition), b); err != nil {
+		if err := o.check(kafkaadmin.MoveFrom(committed, o.Topic, o.Partition).Before, b); err != nil {
 			return localclient.Invalid("%v. Nothing was reset; preview it again", err)
 		}
 	}
@@ -208,13 +209,6 @@ func resettable(ctx context.Context, c *kgo.Client, name string) (kadm.OffsetRes
 	}
 	committed, err := kadm.NewClient(c).FetchOffsets(ctx, name)
 	return committed, explain(name, err, "Describe")
-}
-
-func committedIn(committed kadm.OffsetResponses, topic string, p int32) int64 {
-	if o, ok := committed.Lookup(topic, p); ok && o.Err == nil {
-		return o.At
-	}
-	return -1
 }
 
 func boundsOf(ctx context.Context, c *kadm.Client, topics []string, to kafkaadmin.Target) (b kafkaadmin.Bounds, err error) {

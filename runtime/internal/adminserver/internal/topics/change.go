@@ -5,15 +5,12 @@ package topics
 import (
 	"cmp"
 	"context"
-	"maps"
-	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicehq/sluice/runtime/internal/localclient"
+	"github.com/sluicehq/sluice/internal/kafka/kafkaadmin"
 )
 
 // changeTimeout is how long a change waits for the controller, and for new leaders.
@@ -23,13 +20,13 @@ const changeTimeout = int32(30 * time.Second / time.Millisecond)
 // it answers.
 func here(client *kgo.Client) kmsg.Requestor { return client.SeedBrokers()[0] }
 
-// errorOf returns a Kafka error in the broker's own words.
-func errorOf(code int16, message *string) error {
-	err := kerr.ErrorForCode(code)
-	if err == nil || message == nil || *message == "" {
-		return err
+// valuesOf is configs as a request takes them.
+func valuesOf(configs map[string]string) map[string]*string {
+	values := map[string]*string{}
+	for name, value := range configs {
+		values[name] = &value
 	}
-	return localclient.Reword(err, "%s", *message)
+	return values
 }
 
 // NewTopic is a topic to create. A count of 0 is the cluster's default.
@@ -42,17 +39,8 @@ type NewTopic struct {
 
 // Create returns when the topic takes records.
 func (t *NewTopic) Create(ctx context.Context, client *kgo.Client) error {
-	topic := kmsg.CreateTopicsRequestTopic{Topic: t.Topic, NumPartitions: cmp.Or(t.Partitions, -1), ReplicationFactor: cmp.Or(t.Replicas, -1)}
-	for _, name := range slices.Sorted(maps.Keys(t.Configs)) {
-		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: new(t.Configs[name])})
-	}
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Topics, req.TimeoutMillis = []kmsg.CreateTopicsRequestTopic{topic}, changeTimeout
-	resp, err := req.RequestWith(ctx, here(client))
-	if err != nil {
-		return err
-	}
-	return errorOf(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage)
+	topic := kafkaadmin.NewTopic{Name: t.Topic, Partitions: cmp.Or(t.Partitions, -1), Replicas: cmp.Or(t.Replicas, -1), Configs: valuesOf(t.Configs)}
+	return kafkaadmin.CreateTopic(ctx, here(client), topic, changeTimeout)
 }
 
 // ScalePartitions is how many partitions a topic is to have.
@@ -63,13 +51,7 @@ type ScalePartitions struct {
 
 // Apply returns when the new partitions take records.
 func (s *ScalePartitions) Apply(ctx context.Context, client *kgo.Client) error {
-	req := kmsg.NewPtrCreatePartitionsRequest()
-	req.Topics, req.TimeoutMillis = []kmsg.CreatePartitionsRequestTopic{{Topic: s.Topic, Count: s.Partitions}}, changeTimeout
-	resp, err := req.RequestWith(ctx, here(client))
-	if err != nil {
-		return err
-	}
-	return errorOf(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage)
+	return kafkaadmin.ScaleTopic(ctx, here(client), s.Topic, s.Partitions, nil, changeTimeout)
 }
 
 // DeleteTopic names a topic to delete with all its records.
@@ -85,5 +67,5 @@ func (d *DeleteTopic) Apply(ctx context.Context, client *kgo.Client) error {
 	if err != nil {
 		return err
 	}
-	return errorOf(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage)
+	return kafkaadmin.ErrorOf(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage)
 }

@@ -3,13 +3,13 @@ package topics
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/kafka/kafkaadmin"
 	"github.com/sluicehq/sluice/internal/kafka/nullable"
 	"github.com/sluicehq/sluice/runtime/internal/localclient"
 	"github.com/sluicehq/sluice/topologies/configs"
@@ -31,20 +31,13 @@ type TopicConfig struct {
 
 // Configs returns the configs of a topic, by name.
 func Configs(ctx context.Context, client *kgo.Client, topic string) ([]TopicConfig, error) {
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic}}
-	req.IncludeSynonyms, req.IncludeDocumentation = true, true
-	resp, err := req.RequestWith(ctx, here(client))
-	if err != nil {
-		return nil, err
-	}
-	described := resp.Resources[0]
+	described, err := kafkaadmin.DescribeConfigs(ctx, here(client), kmsg.ConfigResourceTypeTopic, topic)
 	var list []TopicConfig
-	for i := range described.Configs {
-		list = append(list, configOf(&described.Configs[i]))
+	for i := range described {
+		list = append(list, configOf(&described[i]))
 	}
 	slices.SortFunc(list, func(a, b TopicConfig) int { return cmp.Compare(a.Name, b.Name) })
-	return list, errorOf(described.ErrorCode, described.ErrorMessage)
+	return list, err
 }
 
 func configOf(c *kmsg.DescribeConfigsResponseResourceConfig) TopicConfig {
@@ -82,22 +75,10 @@ type AlterTopicConfigs struct {
 
 // Apply makes all of the changes or none.
 func (a *AlterTopicConfigs) Apply(ctx context.Context, client *kgo.Client) error {
-	type change = kmsg.IncrementalAlterConfigsRequestResourceConfig
-	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: a.Topic}
-	for _, name := range slices.Sorted(maps.Keys(a.Set)) {
-		resource.Configs = append(resource.Configs, change{Name: name, Op: kmsg.IncrementalAlterConfigOpSet, Value: new(a.Set[name])})
-	}
 	for _, name := range a.Reset {
 		if _, known := configs.Topic.Find(name); !known { // Kafka's protocol lets a misspelling pass
 			return localclient.Reword(kerr.InvalidConfig, "%s", configs.Topic.Check(name, ""))
 		}
-		resource.Configs = append(resource.Configs, change{Name: name, Op: kmsg.IncrementalAlterConfigOpDelete})
 	}
-	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{resource}
-	resp, err := req.RequestWith(ctx, here(client))
-	if err != nil {
-		return err
-	}
-	return errorOf(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage)
+	return kafkaadmin.AlterConfigs(ctx, here(client), kmsg.ConfigResourceTypeTopic, a.Topic, valuesOf(a.Set), a.Reset)
 }
