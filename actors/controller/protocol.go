@@ -375,8 +375,8 @@ type ReplicaCount struct {
 }
 
 // Balance spreads replicas and leaders evenly over the nodes that are alive.
-// Its results are the partitions that move; with ValidateOnly they stay. If only a
-// lack of disk space keeps all from moving, the one result is that error.
+// Each result is a topic with only a partition that moves, from its Replicas to its Target; with
+// ValidateOnly it stays. If only a lack of disk space keeps all from moving, the one result is that error.
 // From broker. Answered by Changed.
 type Balance struct{ ValidateOnly bool }
 

@@ -181,30 +181,14 @@ func (ca clusterAdmin) Balance(ctx context.Context, dryRun bool) ([]admin.Move, 
 	if err != nil {
 		return nil, err
 	}
-	before := b.Catalog.Controller().Image()
 	results, err := b.Catalog.Controller().Balance(ctx, dryRun)
 	if err != nil {
 		return nil, told(err)
 	}
-	var moves []admin.Move
+	moves := []admin.Move{}
 	for _, r := range results {
-		if r.Topic == nil {
-			continue
-		}
-		was, ok := before.Topic(r.Topic.Name)
-		if !ok {
-			continue
-		}
-		for i := range r.Topic.Partitions {
-			p := &r.Topic.Partitions[i]
-			to := p.Target
-			if to == nil {
-				to = p.Replicas
-			}
-			if int(p.Index) < len(was.Partitions) {
-				moves = append(moves, admin.Move{Topic: r.Topic.Name, Partition: p.Index, From: was.Partitions[p.Index].Replicas, To: to})
-			}
-		}
+		p := &r.Topic.Partitions[0]
+		moves = append(moves, admin.Move{Topic: r.Topic.Name, Partition: p.Index, From: p.Replicas, To: p.Target})
 	}
 	return moves, nil
 }

@@ -41,11 +41,7 @@ func (s *Server) cluster(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) clusterBalance(ctx context.Context, b admin.Balancing) ([]admin.Move, error) {
-	moves, err := s.o.Cluster.Balance(ctx, b.DryRun)
-	if moves == nil {
-		moves = []admin.Move{}
-	}
-	return moves, err
+	return s.o.Cluster.Balance(ctx, b.DryRun)
 }
 
 // drain refuses to remove a node that has the only copy of events, unless they are abandoned.
