@@ -117,21 +117,24 @@ func TestLoweringTheReplicaCountIsWarnedOf(t *testing.T) {
 	}
 }
 
-// The release wrote no owner file, so its directories are judged by their metadata.
+// The first release wrote no owner file, so its directories are judged by their metadata.
 func TestSwappedDirectoriesOfTheReleaseAreRefused(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	released := harness.AsReleased(t)
-	c := harness.PrepareCluster(t, harness.ClusterSettings{})
-	for _, m := range c.Nodes[1:] {
-		m.Wrap = released
-	}
-	c.StartAll()
-	c.Create("orders", 3, 3)
+	harness.ForRelease(t, 1, checkSwappedDirectories)
+}
+
+func checkSwappedDirectories(t *testing.T, from harness.Release) {
+	d := from.Data(t, "cluster-without-owners")
+	c := d.Cluster(harness.ClusterSettings{})
 	n1, n2 := c.Nodes[1], c.Nodes[2]
-	n1.Stop()
-	n2.Kill()
-	n1.Wrap, n2.Wrap = nil, nil
+	d.Written(nil, func([]string) {
+		c.StartAll()
+		c.Create("orders", 3, 3)
+		n1.Stop()
+		n2.Kill()
+		c.Nodes[3].Kill()
+	})
 	n1.Data, n2.Data = n2.Data, n1.Data
 	for m, owner := range map[*harness.Member]*harness.Member{n1: n2, n2: n1} {
 		want := fmt.Sprintf("belongs to node %s, not %s", owner.Name(), m.Name())
@@ -140,7 +143,6 @@ func TestSwappedDirectoriesOfTheReleaseAreRefused(t *testing.T) {
 		}
 	}
 	n1.Data, n2.Data = n2.Data, n1.Data
-	n1.Start()
-	n2.Start()
+	c.StartAll()
 	c.AwaitInSync("orders", 3, 3)
 }

@@ -56,7 +56,7 @@ func TestABalanceEvensOutBytesThroughAKillOfTheController(t *testing.T) {
 	n1 := c.Nodes[1]
 	c.Create("verify", 3, 3)
 	createSkewed(t, c, "n1", "n2", "n3")
-	v := startVerify(t, c.Admin(), "--bootstrap-server", strings.Join(c.Seeds(), ","))
+	v := harness.StartVerify(t, c.Admin(), "--bootstrap-server", strings.Join(c.Seeds(), ","))
 	n1.Do("cluster", "throttle", "1GiB")
 	t.Log(n1.Do("cluster", "balance", "--plan"))
 
@@ -89,8 +89,8 @@ func TestABalanceEvensOutBytesThroughAKillOfTheController(t *testing.T) {
 	if rate := clusterInfo(n1).ThrottleBytesPerSecond; rate != 1<<30 {
 		t.Errorf("the operator's throttle has become %d", rate)
 	}
-	v.awaitWrites()
-	if result, code := v.interrupt(); code != 0 || result.Verdict != "passed" {
+	v.AwaitWrites()
+	if result, code := v.Interrupt(); code != 0 || result.Verdict != "passed" {
 		t.Errorf("sluice verify exits with %d: %+v", code, result)
 	}
 	expectSkewedRecords(t, c)

@@ -104,10 +104,18 @@ func TestBrokerZeroIsZeroWhereverItShows(t *testing.T) {
 }
 
 func TestAClusterThatHasShown1000000KeepsIt(t *testing.T) {
-	tier.Full(t) // it builds a release between the first and the last
+	tier.Full(t)
 	t.Parallel()
+	harness.ForRelease(t, harness.SixthRelease-1, checkBroker1000000)
+}
+
+func checkBroker1000000(t *testing.T, from harness.Release) {
 	const both = "broker,controller"
-	dir, nodes := harness.WorkDir(t), kraftNodes(t, 0, both, both, both)
+	d := from.Data(t, "broker-1000000")
+	dir, nodes := d.Dir, kraftNodes(t, 0, both, both, both)
+	for _, n := range nodes {
+		n.client, n.controller = d.Addr(), d.Addr()
+	}
 	restart := func(wrap []string) {
 		for _, n := range nodes {
 			n.wrap = wrap
@@ -117,7 +125,7 @@ func TestAClusterThatHasShown1000000KeepsIt(t *testing.T) {
 			n.Stop()
 		}
 	}
-	restart(harness.ReleaseBefore(t, harness.SixthRelease).Wrap(t))
+	d.Written(nil, restart)
 	restart(nil)
 	if owner := harness.LastLines(filepath.Join(dir, "0", "node"), 1); !strings.Contains(owner, `"name":"n1000000"`) {
 		t.Errorf("after the upgrade, the node is %s", owner)

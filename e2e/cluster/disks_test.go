@@ -179,10 +179,10 @@ func TestNineDisksFillEvenlyAndOneFailsOneFillsAndOneIsRemoved(t *testing.T) {
 
 	n1, n2, n3 := c.Nodes[1], c.Nodes[2], c.Nodes[3]
 	failed, full, drained := volumes[n1][1], volumes[n2][2], volumes[n3][1]
-	v := startVerify(t, c.Admin(), "--force", "--bootstrap-server", strings.Join(c.Seeds(), ","))
+	v := harness.StartVerify(t, c.Admin(), "--force", "--bootstrap-server", strings.Join(c.Seeds(), ","))
 	awaitRecovery := func() {
 		t.Helper()
-		v.awaitWrites()
+		v.AwaitWrites()
 		c.AwaitInSync("verify", diskPartitions, 3)
 	}
 
@@ -204,7 +204,7 @@ func TestNineDisksFillEvenlyAndOneFailsOneFillsAndOneIsRemoved(t *testing.T) {
 	drained.Unmount()
 	awaitRecovery()
 
-	r, code := v.interrupt()
+	r, code := v.Interrupt()
 	if code != 0 || r.Verdict != "passed" || r.Acknowledged == 0 || r.Found != r.Acknowledged {
 		t.Errorf("sluice verify exits with %d: %+v", code, r)
 	}

@@ -36,14 +36,14 @@ func TestTwoReplicasOnFourNodesTakeRecordsWhileEachIsDown(t *testing.T) {
 // verifyTwoReplicas takes each node down in each way, under sluice verify.
 func verifyTwoReplicas(t *testing.T, nodes int, outages ...func(*harness.Member)) {
 	c := harness.NewCluster(t, harness.ClusterSettings{Nodes: nodes, Args: harness.TwoReplicaArgs()})
-	v := startVerify(t, c.Admin(), "--replicas", "2", "--partitions", "6", "--bootstrap-server", strings.Join(c.Seeds(), ","))
+	v := harness.StartVerify(t, c.Admin(), "--replicas", "2", "--partitions", "6", "--bootstrap-server", strings.Join(c.Seeds(), ","))
 	ledger := c.NewLedger("ledger", 2)
 	ledger.Write()
 	for _, takeDown := range outages {
 		for _, m := range c.Others() {
 			m.Do("cluster", "health", "--wait", harness.StillMax.String())
 			takeDown(m)
-			v.awaitWrites()
+			v.AwaitWrites()
 			ledger.Write()
 			m.Start()
 		}
@@ -53,6 +53,6 @@ func verifyTwoReplicas(t *testing.T, nodes int, outages ...func(*harness.Member)
 	c.AwaitInSync("__transaction_state", harness.Coordinators, 2)
 	ledger.AwaitLayout(2, 3)
 	ledger.Check()
-	r := v.mustPassAfterAnOutage()
+	r := mustPassAfterAnOutage(t, v)
 	totals.Records(r.Acknowledged, r.Lost)
 }

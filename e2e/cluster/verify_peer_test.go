@@ -19,12 +19,12 @@ func TestVerifyJudgesApacheKafka(t *testing.T) {
 	login := []string{"--command-config", harness.SecuredBrokers{T: t, Dir: harness.WorkDir(t), Values: kafka.Values}.ClientProperties("admin")}
 
 	// One broker that is killed keeps its page cache, and so loses nothing.
-	v := startVerify(t, admin, login...)
+	v := harness.StartVerify(t, admin, login...)
 	kafka.Kill(t, "kafka")
 	kafka.Restart(t, "kafka")
-	v.mustPassAfterAnOutage()
+	mustPassAfterAnOutage(t, v)
 
-	v = startVerify(t, admin, login...)
+	v = harness.StartVerify(t, admin, login...)
 	ends, err := admin.ListEndOffsets(t.Context(), "verify")
 	if err != nil {
 		t.Fatal(err)
@@ -32,7 +32,7 @@ func TestVerifyJudgesApacheKafka(t *testing.T) {
 	if deleted, err := admin.DeleteRecords(t.Context(), ends.Offsets()); err != nil || deleted.Error() != nil {
 		t.Fatalf("delete records: %v, %v", err, deleted.Error())
 	}
-	if r, code := v.interrupt(); code != 1 || !r.Shrunk || r.Lost == 0 {
+	if r, code := v.Interrupt(); code != 1 || !r.Shrunk || r.Lost == 0 {
 		t.Errorf("after records were deleted: exit code %d: %+v", code, r)
 	}
 }

@@ -22,16 +22,23 @@ func TestClusterEnforcesAnACLOnEveryNode(t *testing.T) {
 	harness.Describes.Store(t.Name(), c.Describe)
 	secured := []string{"--acls", "--broker-configs", "allow.everyone.if.no.acl.found=true"}
 	n1, n2, old := c.Nodes[1], c.Nodes[2], c.Nodes[3]
-	n1.Args, n2.Args, old.Wrap = append(n1.Args, secured...), append(n2.Args, secured...), harness.AsReleased(t)
+	for _, m := range c.Nodes[1:] {
+		m.Wrap = harness.LastRelease(t).Wrap(t)
+	}
 	c.StartAll()
+	upgrade := func(m *harness.Member) {
+		m.Stop()
+		m.Wrap, m.Args = nil, append(m.Args, secured...)
+		m.Start()
+	}
+	upgrade(n1)
+	upgrade(n2)
 	c.Create("payroll", 1, 3)
 	old.Stop() // so that it is not the controller, and reads the ACL from the log
 	n1.Do("acl", "deny", "*", "all", "--topic", "pay", "--prefix")
 	old.Start()
 	old.Do("topic", "create", "later") // returns when this node has applied everything before
-	old.Stop()
-	old.Wrap, old.Args = nil, append(old.Args, secured...)
-	old.Start()
+	upgrade(old)
 
 	await := func(what string, want error) {
 		t.Helper()

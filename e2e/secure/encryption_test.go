@@ -161,13 +161,13 @@ func TestNothingIsLostWhenAnEncryptedAgentIsKilled(t *testing.T) {
 
 func TestTheReleasedBinaryRefusesAnEncryptedStore(t *testing.T) {
 	tier.Full(t)
-	released, dir := harness.AsReleased(t), harness.WorkDir(t)
+	released, dir := harness.LastRelease(t).Wrap(t), harness.WorkDir(t)
 	keys := dir + "/keys"
 	harness.NewKeyFile(t, keys)
 	m := plantedNode(t, dir, "--encryption-key-file", keys)
 	m.Kill()
 	for _, args := range [][]string{{"serve", "--data", m.Data, "--kafka", m.Kafka, "--http", m.HTTP}, {"repair", m.Data, "--accept-loss"}} {
-		if out, err := harness.Command(released, args...).CombinedOutput(); err == nil || !strings.Contains(string(out), "format 9") {
+		if out, err := harness.Command(released, append(args, "--encryption-key-file", keys)...).CombinedOutput(); err == nil || !strings.Contains(string(out), "format 9") {
 			t.Errorf("the released %s ends with %v, and does not name the format:\n%s", args[0], err, out)
 		}
 	}

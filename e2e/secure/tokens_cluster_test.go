@@ -195,17 +195,3 @@ func (c tokenCluster) wantSecretsHidden(token kadm.DelegationToken) {
 		}
 	}
 }
-
-func TestDelegationTokensWaitForTheEndOfARollingUpgrade(t *testing.T) {
-	tier.Full(t)
-	c := startTokenCluster(t, harness.ReleaseBefore(t, harness.FifthRelease).Wrap(t))
-	for _, m := range c.nodes[:2] {
-		c.restartWithKey(m, tokenKey)
-	}
-	refused, err := kmsg.NewPtrCreateDelegationTokenRequest().RequestWith(t.Context(), c.logIn(passwordOf("admin")).Broker(1))
-	c.Must(err)
-	c.want("create beside a released node", kerr.ErrorForCode(refused.ErrorCode), kerr.DelegationTokenAuthDisabled)
-	harness.MustContain(t, c.nodes[0].Is().Messages(), "node n3 runs an older version")
-	c.restartWithKey(c.nodes[2], tokenKey)
-	c.create(c.as("admin"), kadm.CreateDelegationToken{})
-}

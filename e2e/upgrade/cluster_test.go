@@ -5,56 +5,103 @@ import (
 	"crypto/rand"
 	"fmt"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/sluicehq/sluice/e2e/internal/check"
 	"github.com/sluicehq/sluice/e2e/internal/harness"
+	"github.com/sluicehq/sluice/internal/release"
 	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
-// Three nodes of a release are upgraded one at a time, under producers and a consumer
-// group. At each stage the mixed cluster is administered and runs transactions.
+// startReleased starts a cluster on the last release. One that this build has founded would refuse its nodes.
+func startReleased(t *testing.T, settings harness.ClusterSettings) *harness.Cluster {
+	c := prepareReleased(t, settings)
+	c.StartAll()
+	return c
+}
+
+func prepareReleased(t *testing.T, settings harness.ClusterSettings) *harness.Cluster {
+	released := harness.LastRelease(t).Wrap(t)
+	c := harness.PrepareCluster(t, settings)
+	harness.Describes.Store(t.Name(), c.Describe)
+	for _, m := range c.Others() {
+		m.Wrap = released
+	}
+	return c
+}
+
+// upgrade restarts the nodes on this build, one at a time.
+func upgrade(nodes ...*harness.Member) {
+	for _, m := range nodes {
+		m.Stop()
+		m.Wrap = nil
+		m.Start()
+	}
+}
+
+func clusterVersion(asked *harness.Member) release.Number {
+	var info struct{ ClusterVersion release.Number }
+	asked.Ask(&info, "cluster", "info")
+	return info.ClusterVersion
+}
+
+func awaitCurrentVersion(c *harness.Cluster) {
+	for _, m := range c.Others() {
+		harness.Until(c.T, m.Name()+" has this build's cluster version", func() bool { return clusterVersion(m) == release.Current })
+	}
+}
+
+// Three nodes of the last release are upgraded one at a time, under sluice verify, producers and a
+// consumer group. At each stage the mixed cluster is administered and runs transactions. It uploads
+// to a tier, a standby copies it, and an edge host writes to it; those two are upgraded on the way.
 func TestARollingUpgradeFromTheReleaseLosesNothing(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	harness.ForEachRelease(t, func(t *testing.T, from harness.Release) { rollingUpgrade(t, from) })
+	rollingUpgrade(t)
 }
 
 func TestARollingUpgradeWithTLSLosesNothing(t *testing.T) {
 	tier.Full(t)
 	t.Parallel()
-	harness.ForEachRelease(t, func(t *testing.T, from harness.Release) {
-		files := harness.SecuredBrokers{T: t, Dir: harness.WorkDir(t)}
-		files.IssueCertificates("node")
-		rollingUpgrade(t, from, "--cluster-key", files.File("cluster.key", []byte(rand.Text())), "--cluster-ca", filepath.Join(files.Dir, "ca.crt"),
-			"--cluster-cert", filepath.Join(files.Dir, "node.crt"), "--cluster-cert-key", filepath.Join(files.Dir, "node.key"))
-	})
+	files := harness.SecuredBrokers{T: t, Dir: harness.WorkDir(t)}
+	files.IssueCertificates("node")
+	rollingUpgrade(t, "--cluster-key", files.File("cluster.key", []byte(rand.Text())), "--cluster-ca", filepath.Join(files.Dir, "ca.crt"),
+		"--cluster-cert", filepath.Join(files.Dir, "node.crt"), "--cluster-cert-key", filepath.Join(files.Dir, "node.key"))
 }
 
-func rollingUpgrade(t *testing.T, from harness.Release, args ...string) {
-	released := from.Wrap(t)
-	c := harness.PrepareCluster(t, harness.ClusterSettings{Args: args})
-	harness.Describes.Store(t.Name(), c.Describe)
-	for _, m := range c.Nodes[1:] {
-		m.Wrap = released
-	}
+func rollingUpgrade(t *testing.T, args ...string) {
+	c := prepareReleased(t, harness.ClusterSettings{Args: args})
 	rnd := harness.Choices(t, 1500)
 	order := rnd.Perm(3)
-	if !from.First {
-		for _, m := range c.Nodes[1:] {
-			harness.NewKeyFile(t, m.Data+".keys")
-			m.Args = append(m.Args, "--encryption-key-file", m.Data+".keys")
-		}
-		last := c.Nodes[1+order[2]]
-		last.Args = append(last.Args, "--cluster-lines", "any")
+	for _, m := range c.Nodes[1:] {
+		harness.NewKeyFile(t, m.Data+".keys")
+		m.Args = append(m.Args, "--encryption-key-file", m.Data+".keys")
 	}
-	c.StartAll()
+	last := c.Nodes[1+order[2]]
+	last.Args = append(last.Args, "--cluster-direct", "any")
+	around := startWithSurroundings(c)
+	// They are upgraded after the node of that stage. -1 is before the first node.
+	hostStage, standbyStage := rnd.IntN(4)-1, rnd.IntN(4)-1
+	t.Logf("the host is upgraded at stage %d, the standby at stage %d", hostStage, standbyStage)
+	upgradeAround := func(stage int) {
+		if stage == hostStage {
+			around.upgradeHost()
+		}
+		if stage == standbyStage {
+			upgrade(around.standby)
+		}
+	}
+	c.Create("verify", 3, 3, "remote.storage.enable", "true")
+	verify := harness.StartVerify(t, c.Admin(), "--bootstrap-server", strings.Join(c.Seeds(), ","))
 	tr := c.Begin(rnd, "orders", 6, 3)
 	group := harness.NewBilling(c)
 	leave := group.Joins("reader")
 	defer leave()
+	upgradeAround(-1)
 
 	for stage, i := range order {
 		m := c.Nodes[1+i]
@@ -84,19 +131,16 @@ func rollingUpgrade(t *testing.T, from harness.Release, args ...string) {
 		case <-halfway:
 		case <-done:
 		}
+		around.write()
 		m.Stop()
+		around.write()
 		tr.Heals()
 		m.Wrap = nil
 		m.Start()
 		<-done
 		c.AwaitInSync("orders", 6, 3)
-		direct := len(c.Others(m))
-		if from.Number < harness.ThirdRelease {
-			// Routes carry the records to old nodes, also to one that offers a second port.
-			direct = stage
-		}
-		harness.Until(t, "the new nodes are connected directly", func() bool { return m.DirectPeers() == direct })
-		m.ListensOn(m.Kafka, m.HTTP, m.Listen)
+		harness.Until(t, "the node is connected directly", func() bool { return m.DirectPeers() == len(c.Others(m)) })
+		m.ListensOn(m.Kafka, m.HTTP, m.Listen, around.fleetPorts[i])
 
 		// Every node, old or new, must apply what the new one decides or forwards.
 		m.Do("topic", "alter", topic, "--config", "retention.ms=86400000")
@@ -106,8 +150,23 @@ func rollingUpgrade(t *testing.T, from harness.Release, args ...string) {
 			asked.Do("cluster", "health", "--all", "--wait", harness.StillMax.String())
 		}
 		tr.Flows(300)
+		verify.AwaitWrites()
+		upgradeAround(stage)
+		around.write()
+		around.check()
+		if version := clusterVersion(m); m != last && version == release.Current {
+			t.Errorf("the cluster version is %d while %s runs the release", version, last.Name())
+		}
 	}
+	awaitCurrentVersion(c)
+	tr.Flows(300)
+	verify.AwaitWrites()
 	tr.Judge()
+	if r, code := verify.Interrupt(); code != 0 || r.Verdict != "passed" || r.Acknowledged == 0 || r.Found != r.Acknowledged {
+		t.Errorf("sluice verify exits with %d: %+v", code, r)
+	}
+	around.write()
+	around.check()
 
 	ends, err := c.Admin().ListEndOffsets(t.Context(), "orders")
 	if err != nil {
@@ -123,5 +182,53 @@ func rollingUpgrade(t *testing.T, from harness.Release, args ...string) {
 		return len(group.Seen) == total
 	})
 	leave()
+	around.awaitEqualStandby()
 	c.StopAll()
+}
+
+// Nodes of earlier releases than the last cannot run beside this build, so they stop together.
+func TestAClusterOfTheReleaseThatIsStoppedWholeGoesOn(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	harness.ForEachRelease(t, func(t *testing.T, from harness.Release) {
+		d := from.Data(t, "cluster")
+		c := d.Cluster(harness.ClusterSettings{Args: append(harness.CoordinatorArgs(), "--default-replication-factor", "2")})
+		harness.Describes.Store(t.Name(), c.Describe)
+		encrypted, killed := c.Nodes[1], c.Nodes[3]
+		if !from.First {
+			encrypted.Args = append(encrypted.Args, "--encryption-key-file", d.Path("keys"))
+		}
+		ledger := c.LedgerOf("ledger")
+		d.Written(ledger, func(released []string) {
+			if !from.First {
+				harness.Must(t, harness.Command(released, "encryption", "init", d.Path("keys")).Run())
+			}
+			c.StartAll()
+			c.Create("ledger", harness.Coordinators, 2)
+			c.Create("orders", 3, 3)
+			harness.ProduceTo(t, c.NewClient(), "orders", 3, "everywhere")
+			ledger.Write()
+			c.AwaitInSync("orders", 3, 3)
+			killed.Kill()
+			harness.ProduceTo(t, c.NewClient(), "orders", 3, "missed")
+			c.StopAll()
+		})
+		if harness.WhyNoStrace() == "" {
+			killInEachStep(t, encrypted.Data, encrypted.Command())
+		}
+		c.StartAll()
+		awaitCurrentVersion(c)
+		ledger.Check()
+		ledger.Write()
+		ledger.AwaitLayout(2, 3)
+		c.AwaitInSync("orders", 3, 3)
+		harness.ProduceTo(t, c.NewClient(), "orders", 3, "upgraded")
+		harness.MustDeliver(t, c.ReadCommitted("orders", 3, "upgraded"), slices.Repeat([]string{"everywhere missed upgraded"}, 3))
+		c.Nodes[2].Do("cluster", "health", "--all", "--wait", harness.StillMax.String())
+		c.Nodes[2].Stop()
+		ledger.Write()
+		ledger.Check()
+		c.StopAll()
+		harness.ExpectExit(t, 0, "", "check", killed.Data)
+	})
 }

@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -19,7 +17,8 @@ import (
 )
 
 // A release runs a node and an edge host, and both are killed. This build replaces one and then
-// the other, and must go on with everything, also after a kill of its own.
+// the other, and must go on with everything, also after a kill of its own. With stored data it
+// replaces both at once, and their first starts are killed in each step of the migration.
 func TestATierALinkSchemasAndAHostOfTheReleaseGoOn(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -27,11 +26,26 @@ func TestATierALinkSchemasAndAHostOfTheReleaseGoOn(t *testing.T) {
 		for name, encrypted := range map[string]bool{"plain": false, "encrypted": true} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
-				s := newSite(t, from.Wrap(t), encrypted)
-				s.work()
-
-				s.killNodeAndLeaveBacklogs()
-				s.node.Wrap = nil
+				d := from.Data(t, "site-"+name)
+				s := newSite(t, d, encrypted)
+				d.Written(s, func(released []string) {
+					s.found(released)
+					s.work()
+					s.killNodeAndLeaveBacklogs()
+					if !from.Live {
+						s.host.Kill()
+						s.source.Stop()
+					}
+				})
+				if !from.Live {
+					rotate(t, s.path("logs/app.log"))
+					if harness.WhyNoStrace() == "" {
+						killInEachStep(t, s.node.Data, s.node.Command())
+						killInEachStep(t, s.path("host"), s.hostCommand())
+					}
+					s.source.Start()
+					s.startHost(nil)
+				}
 				s.node.Start()
 				s.check()
 				s.work()
@@ -57,81 +71,54 @@ func TestATierALinkSchemasAndAHostOfTheReleaseGoOn(t *testing.T) {
 const recordsPerStep = 20
 
 // site is a node with the topics "tiered", "mirrored" from the source, and "lines" from the host.
+// Its exported fields are what it must hold.
 type site struct {
-	t            *testing.T
-	node, source *harness.Member
-	host         *harness.Node
-	registry     *schema.Client
-	fleet        string   // the address that the host joins
-	keys         []string // the flags for encryption
+	Want    map[string][]string // values by topic
+	Schemas []schema.Version    // oldest first
+	LastID  int                 // the highest that a schema has had
 
-	want    map[string][]string // values by topic
-	schemas []schema.Version    // oldest first
-	lastID  int                 // the highest that a schema has had
+	edgeHost
+	node, source *harness.Member
+	registry     *schema.Client
 }
 
-func newSite(t *testing.T, released []string, encrypted bool) *site {
-	s := &site{t: t, node: harness.Standalone(t), source: harness.Standalone(t), fleet: harness.FreeAddr(t), want: map[string][]string{}}
+func newSite(t *testing.T, d *harness.ReleaseData, encrypted bool) *site {
+	s := &site{node: d.Standalone(""), source: d.Standalone("source"), Want: map[string][]string{}}
+	s.edgeHost = edgeHost{t: t, dir: d.Dir, fleet: d.Addr()}
 	if encrypted {
-		harness.NewKeyFile(t, s.path("keys"))
 		s.keys = []string{"--encryption-key-file", s.path("keys")}
 	}
-	s.source.Wrap = released
 	s.source.Args = []string{"--offsets-topic-num-partitions", "1"}
-	s.source.Start()
-	s.source.C.Create("mirrored", 1, 1)
-
-	s.node.Wrap = released
 	s.node.Args = slices.Concat(s.source.Args, s.keys, []string{
 		"--fleet", s.fleet,
-		"--tier", "file://" + harness.WorkDir(t),
+		"--tier", "file://" + s.path("tier"),
 		"--tier-interval", "1s",
 		"--broker-configs", "log.retention.check.interval.ms=200",
 	})
 	_, s.registry = s.node.WithRegistry()
+	return s
+}
+
+// found starts the site on a release.
+func (s *site) found(released []string) {
+	if s.keys != nil {
+		harness.Must(s.t, harness.Command(released, "encryption", "init", s.path("keys")).Run())
+	}
+	harness.Must(s.t, os.Mkdir(s.path("tier"), 0o700))
+	s.source.Start()
+	s.source.C.Create("mirrored", 1, 1)
 	s.node.Start()
 	s.node.C.Create("tiered", 1, 1, "remote.storage.enable", "true", "local.retention.ms", "1")
 	s.node.C.Create("lines", 1, 1)
 	s.node.Do("link", "create", "old", "--from", s.source.Kafka)
-	s.joinHost(released)
-	return s
-}
-
-func (s *site) path(name string) string { return filepath.Join(s.node.C.Dir, name) }
-
-func (s *site) joinHost(released []string) {
-	harness.Must(s.t, os.Mkdir(s.path("logs"), 0o700))
-	harness.WriteFile(s.t, s.path("web.yaml"), fmt.Sprintf(`version: 1
-agents:
-  web:
-    placement: hosts role=web
-    sources:
-      log: {type: taildir, filegroups: {app: %q}, channels: [disk]}
-    channels:
-      disk: {type: file}
-    sinks:
-      out: {type: kafka, channel: disk, kafka: {bootstrap.servers: "this-node:9092", topic: lines}}
-`, s.path("logs/app.log")))
-	s.node.Do("deploy", s.path("web.yaml"))
-	harness.WriteFile(s.t, s.path("token"), s.node.Do("fleet", "token", "create"))
-	s.startHost(released, "--token-file", s.path("token"))
-}
-
-// startHost without a token works only with the credentials that the host has stored.
-func (s *site) startHost(wrap []string, more ...string) {
-	args := []string{
-		"agent", "--join", s.fleet, "--host-name", "web-1", "--label", "role=web",
-		"--data", s.path("host"), "--allow-read", s.path("logs"), "--http", "127.0.0.1:0", "--ready-json",
-	}
-	s.host = harness.Start(s.t, s.path("host.stderr"), harness.Command(wrap, slices.Concat(args, s.keys, more)...))
-	s.host.MustBeReady()
+	s.join(s.node, released)
 }
 
 // work gives each feature something new, and checks all that it has had.
 func (s *site) work() {
 	s.produce(s.node, "tiered")
 	s.feedSource()
-	s.logLines()
+	s.logLines(s.nextValues("lines"))
 	s.evolveSchema()
 	s.check()
 }
@@ -139,18 +126,16 @@ func (s *site) work() {
 func (s *site) killNodeAndLeaveBacklogs() {
 	s.node.Kill()
 	s.feedSource()
-	s.logLines()
+	s.logLines(s.nextValues("lines"))
 	harness.Until(s.t, "the host holds a backlog", func() bool { return s.backlog() == recordsPerStep })
 }
-
-func (s *site) backlog() float64 { return harness.SumOfMetric(s.host, "sluice_channel_events{") }
 
 // nextValues returns new values, which the topic is expected to get.
 func (s *site) nextValues(topic string) (values []string) {
 	for i := range recordsPerStep {
-		values = append(values, fmt.Sprint(topic, len(s.want[topic])+i))
+		values = append(values, fmt.Sprint(topic, len(s.Want[topic])+i))
 	}
-	s.want[topic] = append(s.want[topic], values...)
+	s.Want[topic] = append(s.Want[topic], values...)
 	return values
 }
 
@@ -167,18 +152,11 @@ func (s *site) feedSource() {
 	harness.Must(s.t, s.source.C.Admin().CommitAllOffsets(s.t.Context(), "billing", offsets))
 }
 
-func (s *site) end(topic string) int64 { return int64(len(s.want[topic])) }
-
-func (s *site) logLines() {
-	f, err := os.OpenFile(s.path("logs/app.log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
-	harness.Must(s.t, err)
-	_, err = fmt.Fprintln(f, strings.Join(s.nextValues("lines"), "\n"))
-	harness.Must(s.t, errors.Join(err, f.Close()))
-}
+func (s *site) end(topic string) int64 { return int64(len(s.Want[topic])) }
 
 // evolveSchema adds a version, and leaves the highest id to a schema that is deleted for good.
 func (s *site) evolveSchema() {
-	s.schemas = append(s.schemas, s.register("orders"))
+	s.Schemas = append(s.Schemas, s.register("orders"))
 	s.register("scratch")
 	for _, permanent := range []bool{false, true} {
 		harness.Must(s.t, s.registry.Delete(s.t.Context(), "scratch", 0, permanent))
@@ -187,13 +165,13 @@ func (s *site) evolveSchema() {
 
 func (s *site) register(subject string) (v schema.Version) {
 	const text = `{"type":"record","name":"Order","fields":[{"name":"f%d","type":"int","default":0}]}`
-	definition := schema.Definition{Text: fmt.Sprintf(text, s.lastID)}
+	definition := schema.Definition{Text: fmt.Sprintf(text, s.LastID)}
 	s.askRegistry(func() (err error) {
 		v, err = s.registry.Register(s.t.Context(), subject, definition)
 		return err
 	})
-	if s.lastID++; v.ID != s.lastID {
-		s.t.Fatalf("a new schema got id %d, want %d", v.ID, s.lastID)
+	if s.LastID++; v.ID != s.LastID {
+		s.t.Fatalf("a new schema got id %d, want %d", v.ID, s.LastID)
 	}
 	v.Definition = definition
 	return v
@@ -215,14 +193,14 @@ func (s *site) check() {
 		starts, err := admin.ListLocalLogStartOffsets(s.t.Context(), "tiered")
 		return err == nil && starts["tiered"][0].Offset == s.end("tiered")
 	})
-	for topic := range s.want {
+	for topic := range s.Want {
 		s.checkTopic(topic)
 	}
 	harness.Until(s.t, "the host holds nothing", func() bool { return s.backlog() == 0 })
 	awaitOffset(s.node, "billing", "mirrored", s.end("mirrored"))
 	ends, err := admin.ListEndOffsets(s.t.Context())
 	harness.Must(s.t, err)
-	for topic := range s.want {
+	for topic := range s.Want {
 		if got := ends[topic][0].Offset; got != s.end(topic) {
 			s.t.Errorf("topic %s ends at %d, want %d", topic, got, s.end(topic))
 		}
@@ -237,16 +215,16 @@ func (s *site) checkTopic(topic string) {
 	consumer := s.node.C.NewClient(kgo.ConsumeTopics(topic))
 	defer consumer.Close()
 	var got []string
-	for len(got) < len(s.want[topic]) && ctx.Err() == nil {
+	for len(got) < len(s.Want[topic]) && ctx.Err() == nil {
 		consumer.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
 	}
-	if !slices.Equal(got, s.want[topic]) {
-		s.t.Fatalf("topic %s has %q, want %q; the host says:\n%s", topic, got, s.want[topic], s.host.Messages())
+	if !slices.Equal(got, s.Want[topic]) {
+		s.t.Fatalf("topic %s has %q, want %q; the host says:\n%s", topic, got, s.Want[topic], s.host.Messages())
 	}
 }
 
 func (s *site) checkSchemas() {
-	for i, want := range s.schemas {
+	for i, want := range s.Schemas {
 		var got schema.Version
 		s.askRegistry(func() (err error) {
 			got, err = s.registry.Version(s.t.Context(), "orders", i+1)

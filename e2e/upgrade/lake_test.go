@@ -41,10 +41,8 @@ func checkLakeColumns(t *testing.T, from harness.Release) {
 		"{bootstrap.servers: 'this-node:9092', topics: rows, consumer: {group.id: NAME, auto.offset.reset: earliest}}}}"
 	inputs := map[string][2]string{"fixed": {topic, fixed}, "typed": {topic, "input: connect"}, "fixedfile": {file, fixed}, "typedfile": {file, "input: connect"}}
 	const value = `{"at":1,"schema":{"type":"struct","fields":[{"field":"at","type":"int32","name":"io.debezium.time.Time"}]},"payload":{"at":1}}`
-	m := harness.Standalone(t)
-	m.Wrap = from.Wrap(t)
-	m.Start()
-	m.C.Create("rows", 1, 1)
+	d := from.Data(t, "lakes")
+	m := d.Standalone("")
 	deploy := func(age string) {
 		for kind, input := range inputs {
 			path, text := filepath.Join(m.C.Dir, age+kind+".yaml"), strings.Replace(lakeAgent, "INTAKE", input[0], 1)
@@ -72,14 +70,17 @@ func checkLakeColumns(t *testing.T, from harness.Release) {
 	produce := func() {
 		harness.Must(t, m.C.NewClient().ProduceSync(t.Context(), &kgo.Record{Topic: "rows", Value: []byte(value)}).FirstErr())
 	}
-	produce()
-	deploy("old")
 	before := map[string][]string{}
-	for kind := range inputs {
-		before[kind] = columns("old"+kind, 1)
-	}
-	m.Stop()
-	m.Wrap = nil
+	d.Written(&before, func([]string) {
+		m.Start()
+		m.C.Create("rows", 1, 1)
+		produce()
+		deploy("old")
+		for kind := range inputs {
+			before[kind] = columns("old"+kind, 1)
+		}
+		m.Stop()
+	})
 	m.Start()
 	deploy("new")
 	for rows := 2; rows <= 3; rows++ {

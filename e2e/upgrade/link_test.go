@@ -2,83 +2,27 @@ package upgrade
 
 import (
 	"errors"
-	"os"
-	"path/filepath"
-	"strings"
+	"hash/crc32"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
-func TestLinksWaitForAllNodesAndThenKeepTheReleaseOut(t *testing.T) {
+func TestALinkWorksInAMixedCluster(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	harness.ForEachRelease(t, func(t *testing.T, from harness.Release) {
-		if from.Number >= harness.ThirdRelease {
-			linksWorkInAMixedCluster(t, from)
-			return
-		}
-		// Three nodes would enable third voters, which raises the format without a link.
-		source, c := harness.NewKafkaNode(t), harness.PrepareCluster(t, harness.ClusterSettings{Nodes: 2})
-		source.CreateTopic("orders", 1)
-		last, before, after := c.Nodes[2], "1", "3"
-		var keys []string
-		if last.Wrap = from.Wrap(t); !from.First {
-			harness.NewKeyFile(t, last.Data+".keys")
-			keys, before, after = []string{"--encryption-key-file", last.Data + ".keys"}, "2", "4"
-			last.Args = append(last.Args, keys...)
-		}
-		c.StartAll()
-		create := []string{"link", "create", "old", "--from", source.Addr, "--server", c.Nodes[1].Data}
-		harness.ExpectExit(t, 1, "node n2 runs an older version", create...)
-
-		last.Stop()
-		last.Wrap = nil
-		last.Start()
-		c.Nodes[1].Do("cluster", "health", "--all", "--wait", "60s")
-		if !hasFormat(last, before) {
-			t.Errorf("the upgrade alone has changed format %s", before)
-		}
-		harness.ExpectExit(t, 0, "was created", create...)
-		harness.Until(t, "the store has format "+after, func() bool { return hasFormat(last, after) })
-		refused := [][]string{last.Command()}
-		if backup := last.Data + ".backup"; !from.First {
-			harness.ExpectExit(t, 0, "", append([]string{"backup", last.Data, backup}, keys...)...)
-			refused = append(refused, append([]string{"restore", backup, last.Data + ".restored"}, keys...))
-		}
-		last.Stop()
-		for _, args := range refused {
-			want := "format " + after
-			if args[0] == "restore" {
-				want = "a newer version of sluice wrote it"
-			}
-			if out, err := harness.Command(from.Wrap(t), args...).CombinedOutput(); err == nil || !strings.Contains(string(out), want) {
-				t.Errorf("%s of the release: got %v and\n%s\nwant a refusal with %q", args[0], err, out, want)
-			}
-		}
-		last.Start()
-	})
-}
-
-func hasFormat(m *harness.Member, number string) bool {
-	text, _ := os.ReadFile(filepath.Join(m.Data, "format"))
-	return strings.HasPrefix(string(text), "sluice store "+number)
-}
-
-// linksWorkInAMixedCluster is for a release that has links, and so is neither waited for nor kept out.
-func linksWorkInAMixedCluster(t *testing.T, from harness.Release) {
 	source := harness.Standalone(t)
 	source.Start()
 	source.C.Create("orders", 3, 1)
 	harness.ProduceTo(t, source.C.NewClient(), "orders", 3, "copied")
 
-	c := harness.PrepareCluster(t, harness.ClusterSettings{})
-	c.Nodes[3].Wrap = from.Wrap(t)
-	c.StartAll()
+	c := startReleased(t, harness.ClusterSettings{})
+	upgrade(c.Nodes[1], c.Nodes[2])
 	c.Nodes[1].Do("link", "create", "old", "--from", source.Kafka)
 	harness.MustDeliver(t, c.ReadCommitted("orders", 3, "copied"), []string{"copied", "copied", "copied"})
 	c.Nodes[3].Stop()
@@ -90,27 +34,64 @@ func TestAPromotedTopicRefusesOnlyTheProducerIDsOfAnEarlierRelease(t *testing.T)
 	tier.Long(t)
 	t.Parallel()
 	harness.ForEachRelease(t, func(t *testing.T, from harness.Release) {
-		source, n := harness.NewKafkaNode(t), harness.Standalone(t)
+		d := from.Data(t, "producer")
+		n := d.Standalone("")
+		var running idempotentProducer
+		d.Written(&running, func([]string) {
+			n.Start()
+			n.C.Create("own", 1, 1)
+			client := n.C.NewClient()
+			last := harness.ProduceTo(t, client, "own", 1, "before")
+			running = idempotentProducer{ID: last.ProducerID, Epoch: last.ProducerEpoch}
+			n.Stop()
+		})
+		source := harness.NewKafkaNode(t)
 		source.CreateTopic("orders", 1)
-		n.Wrap = from.Wrap(t)
-		n.Start()
-		n.C.Create("own", 1, 1)
-		running := n.C.NewClient()
-		harness.ProduceTo(t, running, "own", 1, "before")
-		n.Stop()
-		n.Wrap = nil
 		n.Start()
 		n.Do("link", "create", "old", "--from", source.Addr)
 		n.Do("link", "promote", "old")
 
-		harness.ProduceTo(t, running, "own", 1, "after")
+		harness.Must(t, running.send(n, "own", 1))
 		var want error
 		if from.Number < harness.FifthRelease { // Kafka gives out their ids too
 			want = kerr.PolicyViolation
 		}
-		if err := running.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr(); !errors.Is(err, want) {
+		if err := running.send(n, "orders", 0); !errors.Is(err, want) {
 			t.Errorf("a producer with an id of the release: got %v, want %v", err, want)
 		}
 		harness.ProduceTo(t, n.C.NewClient(), "orders", 1, "restarted")
 	})
+}
+
+// idempotentProducer goes on with an id that it got from a release, which no client library can be given.
+type idempotentProducer struct {
+	ID    int64
+	Epoch int16
+}
+
+// send writes one record to partition 0, and retries as a client does.
+func (p idempotentProducer) send(m *harness.Member, topic string, sequence int32) (err error) {
+	t, now := m.C.T, time.Now().UnixMilli()
+	batch := kmsg.RecordBatch{
+		Magic: 2, PartitionLeaderEpoch: -1, FirstTimestamp: now, MaxTimestamp: now,
+		ProducerID: p.ID, ProducerEpoch: p.Epoch, FirstSequence: sequence,
+		NumRecords: 1, Records: (&kmsg.Record{Length: 6}).AppendTo(nil), // six fields of one byte
+	}
+	const afterLength, afterCRC = 12, 21
+	encoded := batch.AppendTo(nil)
+	batch.Length = int32(len(encoded) - afterLength)
+	batch.CRC = int32(crc32.Checksum(encoded[afterCRC:], crc32.MakeTable(crc32.Castagnoli)))
+	harness.Until(t, "the node answers the producer", func() bool {
+		detail, _ := m.C.Topic(m.C.Admin(), topic) // without the topic's id the request fails too
+		request := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 10_000, Topics: []kmsg.ProduceRequestTopic{{
+			Topic: topic, TopicID: detail.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch.AppendTo(nil)}},
+		}}}
+		answer, failed := request.RequestWith(t.Context(), m.C.Client())
+		if failed != nil {
+			return false
+		}
+		err = kerr.ErrorForCode(answer.Topics[0].Partitions[0].ErrorCode)
+		return !kerr.IsRetriable(err)
+	})
+	return err
 }

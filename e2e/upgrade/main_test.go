@@ -1,4 +1,5 @@
-// Package upgrade tests stores and nodes of each release with this build.
+// Package upgrade opens what each release has written, and runs this build beside the last release.
+// e2e/README.md says how the stored data is recorded.
 package upgrade
 
 import (

@@ -31,14 +31,12 @@ agents:
 func TestSecondColumnsOfTheReleaseKeepTheirValuesUntilTheCommandMergesThem(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	m := harness.Standalone(t)
-	m.Wrap = harness.ReleaseBefore(t, harness.SixthRelease+1).Wrap(t)
-	m.Start()
-	m.C.Create("orders", 1, 1)
-	path := filepath.Join(m.C.Dir, "shop.yaml")
-	harness.WriteFile(t, path, strings.ReplaceAll(tablesAgent, "DIR", m.C.Dir))
-	m.Do("deploy", path)
+	harness.ForRelease(t, harness.SixthRelease, checkSecondColumns)
+}
 
+func checkSecondColumns(t *testing.T, from harness.Release) {
+	d := from.Data(t, "second-columns")
+	m := d.Standalone("")
 	sinks := []string{"lake", "appends", "upserts"}
 	produce := func(key, value string) {
 		record := &kgo.Record{Topic: "orders", Key: []byte(key), Value: []byte(value)}
@@ -55,14 +53,18 @@ func TestSecondColumnsOfTheReleaseKeepTheirValuesUntilTheCommandMergesThem(t *te
 			awaitRows(t, filepath.Join(m.C.Dir, sink, "orders"), want)
 		}
 	}
-	produce("1", `{"id":1,"amount":20,"zip":10115}`)
-	await("id=1 amount=20 zip=10115")
-	produce("2", `{"id":2,"amount":19.99,"zip":"01067"}`)
 	stored := []string{"id=1 amount=20 zip=10115", `id=2 amount_2=19.99 _unknown={"zip":"01067"}`}
-	await(stored...)
-
-	m.Stop()
-	m.Wrap = nil
+	d.Written(nil, func([]string) {
+		m.Start()
+		m.C.Create("orders", 1, 1)
+		harness.WriteFile(t, d.Path("shop.yaml"), strings.ReplaceAll(tablesAgent, "DIR", d.Dir))
+		m.Do("deploy", d.Path("shop.yaml"))
+		produce("1", `{"id":1,"amount":20,"zip":10115}`)
+		await(stored[0])
+		produce("2", `{"id":2,"amount":19.99,"zip":"01067"}`)
+		await(stored...)
+		m.Stop()
+	})
 	m.Start()
 	produce("3", `{"id":3,"amount":5,"zip":80331}`)
 	await(append(stored, "id=3 amount=5 zip=80331")...)

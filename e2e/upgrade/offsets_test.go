@@ -18,35 +18,31 @@ import (
 // Compaction empties the markers of a producer that keeps its epoch. The group coordinator of
 // d669fc4d cannot load such a log after a restart. Later releases keep only the last marker.
 func TestOffsetsAreServedAfterTheReleaseHasEmptiedTheirMarkers(t *testing.T) {
-	tier.Full(t)
+	tier.Long(t)
 	t.Parallel()
-	harness.ForEachReleaseFrom(t, harness.ThirdRelease, func(t *testing.T, from harness.Release) {
-		if from.Number > harness.ThirdRelease {
-			return
-		}
-		m := harness.Standalone(t)
-		m.Wrap = from.Wrap(t)
+	harness.ForRelease(t, harness.ThirdRelease, func(t *testing.T, from harness.Release) {
+		d := from.Data(t, "emptied-markers")
+		m := d.Standalone("")
 		m.Args = []string{
 			"--offsets-topic-num-partitions", "1",
 			"--broker-configs", "log.cleaner.delete.retention.ms=100 log.cleaner.backoff.ms=100 log.roll.ms=100",
 		}
-		m.Start()
-		m.C.Create("in", 1, 1)
-		plain := kadm.Offsets{}
-		plain.AddOffset("in", 0, 7, -1)
-		harness.Must(t, m.C.Admin().CommitAllOffsets(t.Context(), "bystander", plain))
-
 		// Before Kafka 4.0 a transaction does not raise the epoch.
 		app := m.C.NewClient(kgo.TransactionalID("app"), kgo.MaxVersions(kversion.V3_0_0()))
 		var offset int64
-		harness.Until(t, "compaction has emptied a marker", func() bool {
-			offset++
-			commitInTransaction(t, app, offset)
-			return hasEmptiedMarker(t, app)
+		d.Written(&offset, func([]string) {
+			m.Start()
+			m.C.Create("in", 1, 1)
+			plain := kadm.Offsets{}
+			plain.AddOffset("in", 0, 7, -1)
+			harness.Must(t, m.C.Admin().CommitAllOffsets(t.Context(), "bystander", plain))
+			harness.Until(t, "compaction has emptied a marker", func() bool {
+				offset++
+				commitInTransaction(t, app, offset)
+				return hasEmptiedMarker(t, app)
+			})
+			m.Stop()
 		})
-		m.Stop()
-
-		m.Wrap = nil
 		m.Start()
 		awaitOffset(m, "bystander", "in", 7)
 		awaitOffset(m, "app", "in", offset)

@@ -18,7 +18,7 @@ const datedConf = `AGENT.sources = r
 AGENT.channels = c
 AGENT.sinks = k
 AGENT.sources.r.type = http
-AGENT.sources.r.bind = 127.0.0.1
+AGENT.sources.r.bind = HOST
 AGENT.sources.r.port = PORT
 AGENT.sources.r.channels = c
 AGENT.channels.c.type = memory
@@ -33,12 +33,12 @@ func TestAnAgentOfTheReleaseKeepsItsFolderLayout(t *testing.T) {
 	t.Parallel()
 	const flat, nested = "2027_01_02", "2027/01/02"
 	harness.ForEachRelease(t, func(t *testing.T, from harness.Release) {
-		dir, addr := harness.WorkDir(t), harness.FreeAddr(t)
-		in := func(name string) string { return filepath.Join(dir, name) }
+		d := from.Data(t, "dated-folders")
+		dir, addr, in := d.Dir, d.Addr(), d.Path
 		expect := func(step, folder string, wrap []string, data, agent, more string) {
 			t.Helper()
-			_, port, _ := strings.Cut(addr, ":")
-			conf := strings.NewReplacer("AGENT", agent, "PORT", port, "DIR", dir).Replace(datedConf + more)
+			host, port, _ := strings.Cut(addr, ":")
+			conf := strings.NewReplacer("AGENT", agent, "HOST", host, "PORT", port, "DIR", dir).Replace(datedConf + more)
 			harness.Must(t, os.WriteFile(in("a.conf"), []byte(conf), 0o600))
 			args := []string{"agent", "-n", agent, "-f", in("a.conf"), "--data", in(data), "--http", "127.0.0.1:0", "--ready-json"}
 			n := harness.Start(t, in(step+".stderr"), harness.Command(wrap, args...))
@@ -67,7 +67,7 @@ func TestAnAgentOfTheReleaseKeepsItsFolderLayout(t *testing.T) {
 		if from.Number >= harness.SixthRelease {
 			kept = nested
 		}
-		expect("release", kept, from.Wrap(t), "old", "a", "")
+		d.Written(nil, func(released []string) { expect("release", kept, released, "old", "a", "") })
 		restore("old", "early")
 		expect("upgraded", kept, nil, "old", "a", "")
 		expect("renamed", kept, nil, "old", "b", "")

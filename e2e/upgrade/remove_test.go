@@ -13,25 +13,23 @@ import (
 func TestTheCommandOfTheReleaseRemovesANodeWithDeadLettersOnlyWithAbandon(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	harness.ForEachRelease(t, func(t *testing.T, release harness.Release) {
-		binary := release.Binary(t)
-		c := harness.NewCluster(t, harness.ClusterSettings{})
-		holder := leaveDeadLetters(t, c)
-		other := c.Others(holder)[0]
-		remove := func(flags ...string) (output, state string, err error) {
-			args := append([]string{"cluster", "remove", holder.Name(), "--server", "http://" + other.HTTP}, flags...)
-			out, err := exec.CommandContext(t.Context(), binary, args...).CombinedOutput()
-			t.Logf("%v: %s", flags, out)
-			return string(out), describeNode(other, holder.Name()).State, err
-		}
-		if _, state, err := remove("--wait", "1s"); err == nil || state != "alive" {
-			t.Fatalf("without --abandon: got %v, and the node is %s; want a failure that changes nothing", err, state)
-		}
-		if out, state, err := remove("--wait", "60s", "--abandon"); err != nil || state != "gone" || !strings.Contains(out, "dead letters") {
-			t.Fatalf("with --abandon: got %v, and the node is %s; want it gone, and its letters named", err, state)
-		}
-		c.StopAll()
-	})
+	binary := harness.LastRelease(t).Binary(t)
+	c := harness.NewCluster(t, harness.ClusterSettings{})
+	holder := leaveDeadLetters(t, c)
+	other := c.Others(holder)[0]
+	remove := func(flags ...string) (output, state string, err error) {
+		args := append([]string{"cluster", "remove", holder.Name(), "--server", "http://" + other.HTTP}, flags...)
+		out, err := exec.CommandContext(t.Context(), binary, args...).CombinedOutput()
+		t.Logf("%v: %s", flags, out)
+		return string(out), describeNode(other, holder.Name()).State, err
+	}
+	if _, state, err := remove("--wait", "1s"); err == nil || state != "alive" {
+		t.Fatalf("without --abandon: got %v, and the node is %s; want a failure that changes nothing", err, state)
+	}
+	if out, state, err := remove("--wait", "60s", "--abandon"); err != nil || state != "gone" || !strings.Contains(out, "dead letters") {
+		t.Fatalf("with --abandon: got %v, and the node is %s; want it gone, and its letters named", err, state)
+	}
+	c.StopAll()
 }
 
 // leaveDeadLetters undeploys an agent with events in a memory channel, and returns its node.

@@ -13,39 +13,32 @@ import (
 func TestAScriptThatDrainsRestartsAndWaitsRunsToItsEndWithAPausedLink(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	harness.ForEachReleaseFrom(t, harness.ThirdRelease, func(t *testing.T, from harness.Release) {
-		source := harness.Standalone(t)
-		source.Start()
-		source.C.Create("copied", 1, 1)
+	source := harness.Standalone(t)
+	source.Start()
+	source.C.Create("copied", 1, 1)
 
-		c := harness.PrepareCluster(t, harness.ClusterSettings{})
-		harness.Describes.Store(t.Name(), c.Describe)
+	c := startReleased(t, harness.ClusterSettings{})
+	first := c.Nodes[1]
+	traffic := c.Begin(harness.Choices(t, 1501), "orders", 6, 3)
+	c.Create("pairs", 3, 2)
+	first.Do("link", "create", "old", "--from", source.Kafka)
+	first.Do("link", "pause", "old")
+
+	for range 2 {
 		for _, m := range c.Nodes[1:] {
-			m.Wrap = from.Wrap(t)
+			drainRestartAndWait(t, m)
+			traffic.Flows(100)
 		}
-		c.StartAll()
-		first := c.Nodes[1]
-		traffic := c.Begin(harness.Choices(t, 1501), "orders", 6, 3)
-		c.Create("pairs", 3, 2)
-		first.Do("link", "create", "old", "--from", source.Kafka)
-		first.Do("link", "pause", "old")
+	}
+	traffic.Judge()
 
-		for range 2 {
-			for _, m := range c.Nodes[1:] {
-				drainRestartAndWait(t, m)
-				traffic.Flows(100)
-			}
-		}
-		traffic.Judge()
-
-		harness.Until(t, "the wait prints the paused link", func() bool {
-			return strings.Contains(first.Do("cluster", "health", "--wait", harness.StillMax.String()), "the link is paused")
-		})
-		harness.ExpectExit(t, 1, "the link is paused", "cluster", "health", "--wait", "1s", "--all", "--server", first.Data)
-		harness.ExpectExit(t, 1, "node n3 is drained", "cluster", "health", "--server", first.Data)
-		harness.ExpectExit(t, 0, "node n1 is drained", "health", "--live", "--server", first.Data)
-		c.StopAll()
+	harness.Until(t, "the wait prints the paused link", func() bool {
+		return strings.Contains(first.Do("cluster", "health", "--wait", harness.StillMax.String()), "the link is paused")
 	})
+	harness.ExpectExit(t, 1, "the link is paused", "cluster", "health", "--wait", "1s", "--all", "--server", first.Data)
+	harness.ExpectExit(t, 1, "node n3 is drained", "cluster", "health", "--server", first.Data)
+	harness.ExpectExit(t, 0, "node n1 is drained", "health", "--live", "--server", first.Data)
+	c.StopAll()
 }
 
 // nodeInfo is what a script reads of a node in sluice cluster info.
@@ -72,8 +65,6 @@ func drainRestartAndWait(t *testing.T, m *harness.Member) {
 	if drained.State != "draining" || drained.Fallback {
 		t.Errorf("after its drain the node is %+v", drained)
 	}
-	m.Stop()
-	m.Wrap = nil
-	m.Start()
+	upgrade(m)
 	m.Do("cluster", "health", "--wait", harness.StillMax.String())
 }

@@ -95,7 +95,6 @@ func TestAStoreOfTheReleaseStaysWithItsAgentThoughAnotherOfItsNameStartsFirst(t 
 	tier.Long(t)
 	t.Parallel()
 	harness.ForEachRelease(t, func(t *testing.T, from harness.Release) {
-		released := from.Wrap(t)
 		for _, c := range []struct {
 			source, otherSource, otherChannel string
 			running                           bool
@@ -108,37 +107,40 @@ func TestAStoreOfTheReleaseStaysWithItsAgentThoughAnotherOfItsNameStartsFirst(t 
 			{"exec", "TAILDIR", "file", true},
 			{"exec", "exec", "file", true},
 		} {
+			if c.running && !from.Live {
+				continue
+			}
 			t.Run(fmt.Sprint(c), func(t *testing.T) {
-				home := t.TempDir()
+				d := from.Data(t, "agent-"+strings.ToLower(c.source))
+				home := d.Dir
 				web, other := sameNameAgent{"web", c.source, "file"}, sameNameAgent{"other", c.otherSource, c.otherChannel}
-				web.prepare(t, home)
-				other.prepare(t, home)
-				old := web.start(t, home, released)
-				old.MustBeReady()
-				harness.Until(t, "the line is in the channel", func() bool { return eachChannelHolds(old, 1) })
-				harness.Must(t, os.Remove(filepath.Join(home, "web.log")))
-				if !c.running {
-					old.Kill()
-				} else if twice := web.start(t, home, nil); twice.ExitCode() != 1 || twice.Said("seems to run already") != 1 {
-					t.Errorf("the same agent is not refused:\n%s", twice.Messages())
-				}
-				switch {
-				case from.Number >= harness.FifthRelease: // its store has an owner
-				case !c.running:
-					other.mustAsk(t, home)
-				case c.source == c.otherSource: // nothing tells the two apart
-					if n := other.start(t, home, nil); n.ExitCode() != 1 || n.Said("give a second agent its own --data") != 1 {
-						t.Errorf("the other agent is not refused:\n%s", n.Messages())
+				stopRelease := func() {}
+				d.Written(nil, func(released []string) {
+					web.prepare(t, home)
+					old := web.start(t, home, released)
+					old.MustBeReady()
+					harness.Until(t, "the line is in the channel", func() bool { return eachChannelHolds(old, 1) })
+					harness.Must(t, os.Remove(filepath.Join(home, "web.log")))
+					if c.running {
+						stopRelease = old.Kill
+					} else {
+						old.Kill()
 					}
-					old.Kill()
-					web.mustDeliverOnlyItsLine(t, home, 1)
-					return
+				})
+				other.prepare(t, home)
+				if c.running {
+					if twice := web.start(t, home, nil); twice.ExitCode() != 1 || twice.Said("seems to run already") != 1 {
+						t.Errorf("the same agent is not refused:\n%s", twice.Messages())
+					}
+				}
+				if from.Number < harness.FifthRelease { // its store has no owner
+					other.mustAsk(t, home)
 				}
 				other.mustDeliverOnlyItsLine(t, home, 1)
 				if said := harness.LastLines(filepath.Join(home, "other.stderr"), 50); strings.Contains(said, "1 undelivered event") == c.running {
 					t.Errorf("want a warning of the backlog only if its agent is stopped:\n%s", said)
 				}
-				old.Kill()
+				stopRelease()
 				web.mustDeliverOnlyItsLine(t, home, 1)
 			})
 		}
@@ -157,10 +159,8 @@ func TestAStoreOfTheReleaseIsRecognizedByItsPositionFile(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	harness.ForEachRelease(t, func(t *testing.T, from harness.Release) {
-		released := from.Wrap(t)
 		web := sameNameAgent{"web", "TAILDIR", "file"}
-		var backlog int // of the current case
-		runUntilBacklog := func(t *testing.T, a sameNameAgent, home string, wrap []string) {
+		runUntilBacklog := func(t *testing.T, a sameNameAgent, home string, wrap []string, backlog int) {
 			n := a.start(t, home, wrap)
 			n.MustBeReady()
 			harness.Until(t, "the line is in the channel and the position file", func() bool {
@@ -177,7 +177,7 @@ func TestAStoreOfTheReleaseIsRecognizedByItsPositionFile(t *testing.T) {
 				if from.Number < harness.FifthRelease {
 					other.mustAsk(t, home)
 				}
-				runUntilBacklog(t, other, home, nil)
+				runUntilBacklog(t, other, home, nil, 1)
 			},
 			"it was killed while it wrote that file": func(t *testing.T, home string) {
 				harness.Must(t, os.Rename(filepath.Join(home, "web.json"), filepath.Join(home, ".sluice-1.tmp")))
@@ -192,25 +192,34 @@ func TestAStoreOfTheReleaseIsRecognizedByItsPositionFile(t *testing.T) {
 				}
 			},
 			"it tails another file now": func(t *testing.T, home string) { web.edit(t, home, "web.log", "next.log") },
-			"its source has changed its kind": func(t *testing.T, home string) {
-				sameNameAgent{"web", "exec", "file"}.prepare(t, home)
-				web.edit(t, home, "= c1", "= c2") // so that only the new line is delivered
-				web.edit(t, home, ".c1.", ".c2.")
-				if from.Number >= harness.FifthRelease { // it takes that for a rename, and the old line comes along
-					backlog = 2
-				}
-				runUntilBacklog(t, web, home, released)
-			},
 		} {
 			t.Run(name, func(t *testing.T) {
-				home := t.TempDir()
-				backlog = 1
-				web.prepare(t, home)
-				runUntilBacklog(t, web, home, released)
-				between(t, home)
-				harness.Must(t, os.Remove(filepath.Join(home, "web.log")))
-				web.mustDeliverOnlyItsLine(t, home, backlog)
+				d := from.Data(t, "agent-position-file")
+				d.Written(nil, func(released []string) {
+					web.prepare(t, d.Dir)
+					runUntilBacklog(t, web, d.Dir, released, 1)
+				})
+				between(t, d.Dir)
+				harness.Must(t, os.Remove(d.Path("web.log")))
+				web.mustDeliverOnlyItsLine(t, d.Dir, 1)
 			})
 		}
+		t.Run("its source has changed its kind", func(t *testing.T) {
+			backlog := 1
+			if from.Number >= harness.FifthRelease { // it takes that for a rename, and the old line comes along
+				backlog = 2
+			}
+			d := from.Data(t, "agent-changed-source")
+			d.Written(nil, func(released []string) {
+				web.prepare(t, d.Dir)
+				runUntilBacklog(t, web, d.Dir, released, 1)
+				sameNameAgent{"web", "exec", "file"}.prepare(t, d.Dir)
+				web.edit(t, d.Dir, "= c1", "= c2") // so that only the new line is delivered
+				web.edit(t, d.Dir, ".c1.", ".c2.")
+				runUntilBacklog(t, web, d.Dir, released, backlog)
+			})
+			harness.Must(t, os.Remove(d.Path("web.log")))
+			web.mustDeliverOnlyItsLine(t, d.Dir, backlog)
+		})
 	})
 }

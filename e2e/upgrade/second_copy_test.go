@@ -33,10 +33,8 @@ func TestReadersOfTheReleaseGoBackOnlyInATopicThatItHasCopiedAgain(t *testing.T)
 }
 
 func checkReadersOfCopies(t *testing.T, from harness.Release) {
-	source, n := harness.NewKafkaNode(t), harness.Standalone(t)
-	n.Wrap = from.Wrap(t)
-	n.Start()
-	there, here := harness.NewClient(t, kgo.SeedBrokers(source.Addr)), n.C.NewClient()
+	d := from.Data(t, "copied-again")
+	n := d.Standalone("")
 	var written []string
 	write := func(client *kgo.Client, topic string, count int) {
 		for range count {
@@ -56,30 +54,37 @@ func checkReadersOfCopies(t *testing.T, from harness.Release) {
 		})
 		return lines
 	}
-	for _, topic := range []string{"in.once", "in.again"} {
-		source.CreateTopic(topic, 1)
-		write(there, topic, 2)
-	}
-	n.Do("link", "create", "first", "--from", source.Addr)
-	n.Do("link", "promote", "first")
-	write(here, "in.once", 3)
-	write(here, "in.again", 3)
-	file := filepath.Join(n.C.Dir, "readers.yaml")
-	harness.WriteFile(t, file, strings.ReplaceAll(readersOfCopies, "DIR", n.C.Dir))
-	n.Do("deploy", file)
-	await("lake")
-	await("source")
-	n.Do("undeploy", "readers")
+	file := d.Path("readers.yaml")
+	d.Written(&written, func([]string) {
+		source := d.Standalone("source")
+		source.Wrap = n.Wrap
+		source.Start()
+		n.Start()
+		there, here := source.C.NewClient(), n.C.NewClient()
+		for _, topic := range []string{"in.once", "in.again"} {
+			source.C.Create(topic, 1, 1)
+			write(there, topic, 2)
+		}
+		n.Do("link", "create", "first", "--from", source.Kafka)
+		n.Do("link", "promote", "first")
+		write(here, "in.once", 3)
+		write(here, "in.again", 3)
+		harness.WriteFile(t, file, strings.ReplaceAll(readersOfCopies, "DIR", n.C.Dir))
+		n.Do("deploy", file)
+		await("lake")
+		await("source")
+		n.Do("undeploy", "readers")
 
-	write(here, "in.once", 2)
-	write(there, "in.again", 8)
-	n.Do("link", "delete", "first")
-	_, err := kadm.NewClient(here).DeleteTopic(t.Context(), "in.again")
-	harness.Must(t, err)
-	n.Do("link", "create", "second", "--from", source.Addr, "--topics", "in.again")
-	n.Do("link", "promote", "second")
-	n.Stop()
-	n.Wrap = nil
+		write(here, "in.once", 2)
+		write(there, "in.again", 8)
+		n.Do("link", "delete", "first")
+		_, err := kadm.NewClient(here).DeleteTopic(t.Context(), "in.again")
+		harness.Must(t, err)
+		n.Do("link", "create", "second", "--from", source.Kafka, "--topics", "in.again")
+		n.Do("link", "promote", "second")
+		n.Stop()
+		source.LoseDisk()
+	})
 	n.Start()
 	n.Do("deploy", file)
 	for _, reader := range []string{"lake", "source"} {

@@ -20,133 +20,230 @@ import (
 	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
+// storeCase is how a release has left a node, and how this build takes it over.
+type storeCase struct {
+	kill, disks, encrypted bool
+	backup                 bool // only the backup is left
+	interrupted            bool // the first starts are killed, one in each step of the migration
+}
+
+// archive names the stored data. That of a killed node without data disks also has its backup.
+func (c storeCase) archive() string {
+	name := "node-stopped"
+	if c.kill {
+		name = "node-killed"
+	}
+	if c.disks {
+		name += "-disks"
+	}
+	if c.encrypted {
+		name += "-encrypted"
+	}
+	return name
+}
+
 // A release fills a data directory, and stops, is killed, or leaves only a backup. This tree
 // must find everything in it, go on from there, and find it all again after a kill of its own.
 func TestADataDirectoryOfTheReleaseOpensWhole(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
+	openStores(t, map[string]storeCase{
+		"clean stop":            {},
+		"kill -9":               {kill: true},
+		"encrypted, clean stop": {encrypted: true},
+		"encrypted, kill -9":    {encrypted: true, kill: true},
+		"backup":                {backup: true, kill: true},
+		"encrypted backup":      {encrypted: true, backup: true, kill: true},
+		"data disks":            {disks: true, kill: true},
+		"encrypted data disks":  {encrypted: true, disks: true},
+	})
+}
+
+func TestADataDirectoryOfTheReleaseOpensWholeAfterAKillInEachMigrationStep(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	if why := harness.WhyNoStrace(); why != "" {
+		t.Skip("skipped: ", why)
+	}
+	openStores(t, map[string]storeCase{
+		"clean stop":           {interrupted: true},
+		"encrypted, kill -9":   {interrupted: true, encrypted: true, kill: true},
+		"encrypted data disks": {interrupted: true, encrypted: true, disks: true},
+	})
+}
+
+func openStores(t *testing.T, cases map[string]storeCase) {
 	harness.ForEachRelease(t, func(t *testing.T, from harness.Release) {
-		released := from.Wrap(t)
-		for _, c := range []struct {
-			name              string
-			kill, disks       bool
-			encrypted, backup bool
-		}{
-			{name: "clean stop"},
-			{name: "kill -9", kill: true},
-			{name: "encrypted, clean stop", encrypted: true},
-			{name: "encrypted, kill -9", encrypted: true, kill: true},
-			{name: "backup", backup: true, kill: true},
-			{name: "encrypted backup", encrypted: true, backup: true, kill: true},
-			{name: "data disks", disks: true, kill: true},
-			{name: "encrypted data disks", encrypted: true, disks: true},
-		} {
+		for name, c := range cases {
 			if from.First && (c.encrypted || c.backup) || c.disks && from.Number < harness.FifthRelease {
 				continue
 			}
-			t.Run(c.name, func(t *testing.T) {
+			t.Run(name, func(t *testing.T) {
 				t.Parallel()
-				u := &upgradedNode{t: t, dir: harness.WorkDir(t), kafka: harness.FreeAddr(t), want: map[string][]string{}}
-				u.releasePacks = from.Number >= harness.FourthRelease
-				if c.encrypted {
-					keys := filepath.Join(u.dir, "keys")
-					u.run(released, "encryption", "init", keys)
-					u.flags = []string{"--encryption-key-file", keys}
-				}
-				if c.disks {
-					u.disks = []string{harness.WorkDir(t), harness.WorkDir(t)}
-				}
-				n, open := u.fill(released)
-				backup := filepath.Join(u.dir, "backup")
-				if c.backup {
-					u.run(released, "backup", u.data(), backup)
-					u.run(nil, "backup", u.data(), backup+".new")
-					u.run(released, "restore", "--dry-run", backup+".new")
-				}
-				if c.kill {
-					n.Kill()
-				} else {
-					n.Stop()
-				}
-				if c.backup {
-					u.must(os.RemoveAll(u.data()))
-					u.run(nil, "restore", backup, u.data())
-					u.backUpWith = released
-				}
-				u.goOn(open)
-				out, err := harness.Command(released, append([]string{"check", u.data()}, u.flags...)...).CombinedOutput()
-				if err == nil && u.releasePacks {
-					return // the format is still its own
-				}
-				if err == nil || !strings.Contains(string(out), "format") {
-					t.Errorf("the release does not refuse the converted store for its format: %v\n%s", err, out)
-				}
+				openStore(t, from, c)
 			})
 		}
 	})
 }
 
-// fill has the release write to channels and topics, and returns a producer whose transaction is open.
-func (u *upgradedNode) fill(released []string) (n *harness.Node, open *kgo.Client) {
-	u.logLines(upgradeLines)
-	n = u.serve(released, "")
-	open = u.fillTopics()
-	if u.releasePacks {
-		u.burst()
+func openStore(t *testing.T, from harness.Release, c storeCase) {
+	d := from.Data(t, c.archive())
+	u := &upgradedNode{t: t, from: from, storeCase: c, dir: d.Dir, kafka: d.Addr(), Want: map[string][]string{}}
+	if c.encrypted {
+		u.flags = []string{"--encryption-key-file", d.Path("keys")}
+	}
+	if c.disks {
+		u.diskDirs = []string{d.Path("disk1"), d.Path("disk2")}
+	}
+	d.Written(u, u.fill)
+	u.serveFlags = d.Flags()
+	if !from.Live {
+		rotate(t, d.Path("logs/app.log"))
+	}
+	if c.backup {
+		u.must(os.RemoveAll(u.data()))
+		u.run(nil, "restore", d.Path("backup"), u.data())
+	}
+	if c.interrupted {
+		killInEachStep(t, u.data(), u.command("backlog"))
+	}
+	u.goOn()
+	if from.Live {
+		out, err := harness.Command(from.Wrap(t), append([]string{"check", u.data()}, u.flags...)...).CombinedOutput()
+		if err == nil || !strings.Contains(string(out), "format") {
+			t.Errorf("the release does not refuse the converted store for its format: %v\n%s", err, out)
+		}
+	}
+}
+
+// fill has the release write to channels and topics, and ends it with a transaction open.
+func (u *upgradedNode) fill(released []string) {
+	if u.encrypted {
+		u.must(harness.Command(released, "encryption", "init", filepath.Join(u.dir, "keys")).Run())
+	}
+	// The log has its own folder: the source would take a sink's file in a subfolder for a rotated copy.
+	for _, dir := range append([]string{filepath.Join(u.dir, "logs")}, u.diskDirs...) {
+		u.must(os.Mkdir(dir, 0o700))
+	}
+	u.logLines(u.amount(5000, 500, 100))
+	n := u.serve(released, "")
+	u.fillTopics()
+	u.fillAccounts()
+	u.fillShop(n, released)
+	if u.releasePacks() {
+		if !u.terse() {
+			u.burst()
+		}
 		u.awaitPacked(n)
 	}
 	harness.Until(u.t, "one file channel holds the backlog and the other is delivered", func() bool {
-		return u.holds(n, "backlog", upgradeLines) && u.holds(n, "flowing", 0) && len(u.delivered("flowing")) == upgradeLines
+		return u.holds(n, "backlog", len(u.Lines)) && u.holds(n, "flowing", 0) && len(u.delivered("flowing")) == len(u.Lines)
 	})
 	u.checkTopics()
-	return n, open
+	if !u.kill {
+		n.Stop()
+		return
+	}
+	if backup := filepath.Join(u.dir, "backup"); !u.disks && !u.from.First {
+		u.run(released, "backup", u.data(), backup)
+		if u.from.Live {
+			u.run(nil, "backup", u.data(), backup+".new")
+			u.run(released, "restore", "--dry-run", backup+".new")
+		}
+	}
+	n.Kill()
+}
+
+// releasePacks says that the release leaves format 5 or later, so that no batches wait to be packed.
+func (u *upgradedNode) releasePacks() bool { return u.from.Number >= harness.FourthRelease }
+
+// terse says that the data is stored and does not compress, so that there must be little of it.
+func (u *upgradedNode) terse() bool { return u.encrypted && !u.from.Live }
+
+// amount chooses by how small the data must be.
+func (u *upgradedNode) amount(live, stored, terse int) int {
+	switch {
+	case u.from.Live:
+		return live
+	case u.terse():
+		return terse
+	}
+	return stored
 }
 
 // goOn runs this tree on the directory.
-func (u *upgradedNode) goOn(open *kgo.Client) {
+func (u *upgradedNode) goOn() {
 	u.logLines(100)
 	n := u.serve(nil, "backlog")
 	u.checkTopics()
-	u.commit(open)
+	u.checkAccounts()
+	u.checkShop(n)
+	u.endTransaction()
 	u.produce(u.client(), "small", "after the upgrade")
 	u.checkTopics()
 	u.checkSinks(n)
-	if u.releasePacks {
+	if u.releasePacks() {
 		u.burst()
 	} else {
 		u.awaitPacked(n)
 	}
 	u.checkTopics()
 	backup := filepath.Join(u.dir, "backup.upgraded")
-	if u.backUpWith != nil {
-		u.run(u.backUpWith, "backup", u.data(), backup)
+	if u.backup {
+		var with []string
+		if u.from.Live {
+			with = u.from.Wrap(u.t)
+		}
+		u.run(with, "backup", u.data(), backup)
 	}
 	n.Kill()
-	if u.backUpWith != nil {
+	if u.backup {
 		u.must(os.RemoveAll(u.data()))
 		u.run(nil, "restore", backup, u.data())
 	}
 
 	n = u.serve(nil, "backlog")
 	u.checkTopics()
+	u.checkAccounts()
 	u.checkSinks(n)
+	u.checkShop(n)
+	u.drainShop(n)
 	n.Stop()
+	u.checkLogin()
 	u.run(nil, "check", u.data())
 }
 
-// commit ends the transaction that the release began. A restore must have aborted it, since the
-// backup may lack some of its records.
-func (u *upgradedNode) commit(open *kgo.Client) {
+// endTransaction ends the one that the release began. A restore must have aborted it, since the
+// backup may lack some of its records. The producer of stored data is gone, so its successor aborts it.
+func (u *upgradedNode) endTransaction() {
+	if u.from.Live {
+		u.commit()
+	} else {
+		successor := u.client(kgo.TransactionalID("writer"))
+		harness.Until(u.t, "the transactional id has a new producer", func() bool {
+			_, _, err := successor.ProducerID(u.deadline())
+			return err == nil
+		})
+	}
+	client := u.client()
+	u.produce(client, "txn", "readable once it has ended")
+	id, _, err := client.ProducerID(u.deadline())
+	u.must(err)
+	if id == u.ProducerID {
+		u.t.Errorf("a new producer has the id %d, which the release has given out", id)
+	}
+}
+
+func (u *upgradedNode) commit() {
 	var want error
-	if restored := u.backUpWith != nil; restored {
+	if u.backup {
 		want = kerr.InvalidTxnState
 	} else {
-		u.want["txn"] = append(u.want["txn"], "open")
+		u.Want["txn"] = append(u.Want["txn"], "open")
 	}
-	if err := open.EndTransaction(u.deadline(), kgo.TryCommit); !errors.Is(err, want) {
+	if err := u.open.EndTransaction(u.deadline(), kgo.TryCommit); !errors.Is(err, want) {
 		u.t.Fatalf("commit the transaction that the release began: %v, want %v", err, want)
 	}
-	u.produce(u.client(), "txn", "readable once it has ended")
 }
 
 // burst writes enough small batches to have them packed at once. Unless the machine is slow, the
@@ -156,14 +253,16 @@ func (u *upgradedNode) burst() {
 	for i := range 4 * upgradeBatches {
 		value := fmt.Sprint(i, strings.Repeat("b", 4000))
 		records = append(records, &kgo.Record{Topic: "small", Value: []byte(value)})
-		u.want["small"] = append(u.want["small"], value)
+		u.Want["small"] = append(u.Want["small"], value)
 	}
 	u.must(u.client(kgo.ProducerBatchMaxBytes(5000)).ProduceSync(u.deadline(), records...).FirstErr())
 }
 
 func (u *upgradedNode) awaitPacked(n *harness.Node) {
-	harness.Until(u.t, "the release's small batches are packed", func() bool {
-		return harness.SumOfMetric(n, "sluice_store_packed_batches_total{") >= upgradeBatches
+	began := time.Now()
+	harness.UntilStill(u.t, "the release's small batches are packed", func() (done, moved bool) {
+		// Without a burst, batches wait for a minute before anything happens.
+		return harness.SumOfMetric(n, "sluice_store_packed_batches_total{") >= upgradeBatches, time.Since(began) < time.Minute
 	})
 }
 
@@ -177,21 +276,23 @@ func (u *upgradedNode) run(wrap []string, args ...string) {
 	}
 }
 
-const upgradeLines, upgradeBatches = 5000, 100
+const upgradeBatches = 100
 
-// upgradedNode is a node's directory over several runs, and what it must hold.
+// upgradedNode is a node's directory over several runs. Its exported fields are what that must hold.
 type upgradedNode struct {
-	t     *testing.T
-	dir   string
-	kafka string
-	flags []string // of every command
-	disks []string
-	lines []string            // written to the tailed log
-	want  map[string][]string // committed values by topic
-	// releasePacks: the release leaves format 5 or 6, so there is nothing to convert.
-	releasePacks bool
-	// backUpWith is a release whose backup of the upgraded node replaces the directory, or nil.
-	backUpWith []string
+	Lines      []string            // written to the tailed log
+	Want       map[string][]string // committed values by topic
+	ProducerID int64               // of an idempotent producer
+
+	storeCase
+	t          *testing.T
+	from       harness.Release
+	dir        string
+	diskDirs   []string
+	kafka      string
+	flags      []string    // of every command
+	serveFlags []string    // of serve alone
+	open       *kgo.Client // whose transaction the release has left open
 }
 
 func (u *upgradedNode) must(err error) {
@@ -206,20 +307,26 @@ func (u *upgradedNode) deadline() context.Context {
 }
 
 func (u *upgradedNode) logLines(count int) {
-	f, err := os.OpenFile(filepath.Join(u.dir, "app.log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	f, err := os.OpenFile(filepath.Join(u.dir, "logs", "app.log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	u.must(err)
 	for range count {
-		line := fmt.Sprintf("line %06d %s", len(u.lines), strings.Repeat("x", 200))
-		u.lines = append(u.lines, line)
+		line := fmt.Sprintf("line %06d %s", len(u.Lines), strings.Repeat("x", u.amount(200, 200, 10)))
+		u.Lines = append(u.Lines, line)
 		_, err = fmt.Fprintln(f, line)
 		u.must(err)
 	}
 	u.must(f.Close())
 }
 
-// serve runs an agent that tails the log into two file channels. The channel "flowing"
+func (u *upgradedNode) serve(wrap []string, drained string, more ...string) *harness.Node {
+	n := harness.Start(u.t, filepath.Join(u.dir, "stderr"), harness.Command(wrap, append(u.command(drained), more...)...))
+	n.MustBeReady()
+	return n
+}
+
+// command serves topics, and an agent that tails the log into two file channels. The channel "flowing"
 // always has a sink, and so has the one named by drained.
-func (u *upgradedNode) serve(wrap []string, drained string) *harness.Node {
+func (u *upgradedNode) command(drained string) []string {
 	sinks := strings.Fields("flowing " + drained)
 	conf := fmt.Sprintf(`a.sources = r
 a.channels = backlog flowing
@@ -228,7 +335,7 @@ a.sources.r.type = TAILDIR
 a.sources.r.channels = backlog flowing
 a.sources.r.positionFile = %[1]s/position.json
 a.sources.r.filegroups = f
-a.sources.r.filegroups.f = %[1]s/app.log
+a.sources.r.filegroups.f = %[1]s/logs/app.log.*
 `, u.dir, strings.Join(sinks, " "))
 	for _, channel := range []string{"backlog", "flowing"} {
 		conf += fmt.Sprintf("a.channels.%[2]s.type = file\na.channels.%[2]s.checkpointDir = %[1]s/%[2]s.checkpoint\na.channels.%[2]s.dataDirs = %[1]s/%[2]s.data\n", u.dir, channel)
@@ -240,12 +347,14 @@ a.sources.r.filegroups.f = %[1]s/app.log
 	path := filepath.Join(u.dir, "flume.conf")
 	u.must(os.WriteFile(path, []byte(conf), 0o600))
 	args := []string{"serve", "--data", u.data(), "--kafka", u.kafka, "--http", "127.0.0.1:0", "--drain", "1s", "--ready-json", path}
-	for _, disk := range u.disks {
+	for _, disk := range u.diskDirs {
 		args = append(args, "--disk", disk)
 	}
-	n := harness.Start(u.t, filepath.Join(u.dir, "stderr"), harness.Command(wrap, append(args, u.flags...)...))
-	n.MustBeReady()
-	return n
+	configs := "log.cleaner.backoff.ms=200"
+	if !u.from.First {
+		args, configs = append(args, "--acls"), configs+" allow.everyone.if.no.acl.found=true"
+	}
+	return slices.Concat(args, []string{"--broker-configs", configs}, harness.CoordinatorArgs(), u.serveFlags, u.flags)
 }
 
 func (u *upgradedNode) holds(n *harness.Node, channel string, events int) bool {
@@ -272,9 +381,9 @@ func (u *upgradedNode) delivered(sink string) (lines []string) {
 func (u *upgradedNode) checkSinks(n *harness.Node) {
 	u.t.Helper()
 	for _, sink := range []string{"backlog", "flowing"} {
-		harness.Until(u.t, sink+" is delivered", func() bool { return len(u.delivered(sink)) >= len(u.lines) && u.holds(n, sink, 0) })
-		if got := u.delivered(sink); !slices.Equal(got, u.lines) {
-			u.t.Errorf("sink %s has %d lines, want each of %d once", sink, len(got), len(u.lines))
+		harness.Until(u.t, sink+" is delivered", func() bool { return len(u.delivered(sink)) >= len(u.Lines) && u.holds(n, sink, 0) })
+		if got := u.delivered(sink); !slices.Equal(got, u.Lines) {
+			u.t.Errorf("sink %s has %d lines, want each of %d once", sink, len(got), len(u.Lines))
 		}
 	}
 }
@@ -289,42 +398,48 @@ func (u *upgradedNode) send(c *kgo.Client, topic, value string) {
 
 func (u *upgradedNode) produce(c *kgo.Client, topic, value string) {
 	u.send(c, topic, value)
-	u.want[topic] = append(u.want[topic], value)
+	u.Want[topic] = append(u.Want[topic], value)
 }
 
 var upgradeTopics = map[string]map[string]*string{
 	"small":     nil,
-	"large":     {"retention.ms": new("86400000")},
+	"large":     {"retention.ms": new("3153600000000")},
 	"lazy":      {"flush": new("os")},
-	"compacted": {"cleanup.policy": new("compact")},
+	"compacted": {"cleanup.policy": new("compact"), "segment.ms": new("100"), "min.cleanable.dirty.ratio": new("0.01")},
 	"trimmed":   nil,
 	"txn":       nil,
 }
 
-// fillTopics writes batches into Badger and into segments, commits offsets, and returns
-// a producer whose transaction is still open.
-func (u *upgradedNode) fillTopics() *kgo.Client {
+// fillTopics writes batches into Badger and into segments, commits offsets, and leaves a transaction open.
+func (u *upgradedNode) fillTopics() {
 	producer := u.client()
 	admin := kadm.NewClient(producer)
 	for topic, configs := range upgradeTopics {
 		_, err := admin.CreateTopic(u.deadline(), 1, 1, configs, topic)
 		u.must(err)
 	}
+	u.must(producer.ProduceSync(u.deadline(), &kgo.Record{Topic: "compacted", Key: []byte("compacted0"), Value: []byte("replaced")}).FirstErr())
 	for i := range 20 {
 		for _, topic := range []string{"small", "lazy", "compacted", "trimmed"} {
 			u.produce(producer, topic, fmt.Sprint(topic, i))
 		}
-		u.produce(producer, "large", fmt.Sprint(i, strings.Repeat("y", 50_000)))
+	}
+	for i := range u.amount(20, 4, 1) {
+		u.produce(producer, "large", fmt.Sprint(i, strings.Repeat("y", u.amount(50_000, 50_000, 2500))))
 	}
 	for i := range upgradeBatches {
-		u.produce(producer, "small", fmt.Sprint(i, strings.Repeat("z", 500)))
+		u.produce(producer, "small", fmt.Sprint(i, strings.Repeat("z", u.amount(500, 500, 50))))
 	}
+	u.awaitCompacted(producer)
+	id, _, err := producer.ProducerID(u.deadline())
+	u.must(err)
+	u.ProducerID = id
 	trim, commit := kadm.Offsets{}, kadm.Offsets{}
 	trim.AddOffset("trimmed", 0, 15, -1)
 	trimmed, err := admin.DeleteRecords(u.deadline(), trim)
 	u.must(err)
 	u.must(trimmed.Error())
-	u.want["trimmed"] = u.want["trimmed"][15:]
+	u.Want["trimmed"] = u.Want["trimmed"][15:]
 	commit.AddOffset("small", 0, 7, -1)
 	u.must(admin.CommitAllOffsets(u.deadline(), "billing", commit))
 
@@ -337,7 +452,19 @@ func (u *upgradedNode) fillTopics() *kgo.Client {
 	u.must(txn.EndTransaction(u.deadline(), kgo.TryCommit))
 	u.must(txn.BeginTransaction())
 	u.send(txn, "txn", "open")
-	return txn
+	u.open = txn
+}
+
+// awaitCompacted writes on, so that segments close, until the first record is gone.
+func (u *upgradedNode) awaitCompacted(producer *kgo.Client) {
+	harness.Until(u.t, "compaction has removed the replaced value", func() bool {
+		time.Sleep(300 * time.Millisecond)
+		u.produce(producer, "compacted", fmt.Sprint("compacted", len(u.Want["compacted"])))
+		consumer := u.client(kgo.ConsumeTopics("compacted"))
+		defer consumer.Close()
+		first := consumer.PollRecords(u.deadline(), 1).Records()
+		return len(first) == 1 && first[0].Offset > 0
+	})
 }
 
 func (u *upgradedNode) checkTopics() {
@@ -345,7 +472,7 @@ func (u *upgradedNode) checkTopics() {
 	consumer := u.client(kgo.ConsumeTopics(slices.Collect(maps.Keys(upgradeTopics))...), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(100*time.Millisecond))
 	defer consumer.Close()
 	got, ctx := map[string][]string{}, u.deadline()
-	for topic, want := range u.want {
+	for topic, want := range u.Want {
 		for len(got[topic]) < len(want) && ctx.Err() == nil {
 			consumer.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got[r.Topic] = append(got[r.Topic], string(r.Value)) })
 		}
@@ -370,3 +497,7 @@ func (u *upgradedNode) checkTopics() {
 		}
 	}
 }
+
+// rotate renames an unpacked log. With its new inode it would count as another log under its old name;
+// as a rotated copy it is known by its content, and goes on at the stored position.
+func rotate(t *testing.T, log string) { harness.Must(t, os.Rename(log, log+".1")) }

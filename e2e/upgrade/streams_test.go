@@ -13,43 +13,21 @@ import (
 	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
-func TestStreamsGroupsWaitUntilEveryNodeIsUpgraded(t *testing.T) {
-	tier.Full(t)
+// The first release has no streams groups.
+func TestAStreamsGroupOfAnUpgradedNodeComesBackFromABackup(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
-	c := harness.PrepareCluster(t, harness.ClusterSettings{})
-	for _, m := range c.Others() {
-		m.Wrap = harness.AsReleased(t)
-	}
-	c.StartAll()
-	c.Create("in", 2, 3)
-	join := harness.StreamsJoin("app", "member", "in")
-	for _, m := range c.Others() {
-		if m.Number > 1 {
-			awaitStreamsRefusal(c, join, kerr.CoordinatorLoadInProgress, m.Name()+" runs an older version")
-		}
-		m.Stop()
-		m.Wrap = nil
-		m.Start()
-		c.AwaitInSync("in", 2, 3)
-	}
-	awaitStreamsTasks(c, join)
-
-	off := &kmsg.UpdateFeaturesRequest{TimeoutMillis: 30_000, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "streams.version", UpgradeType: 2}}}
-	resp, err := off.RequestWith(t.Context(), c.NewClient())
-	harness.Must(t, err)
-	harness.Must(t, kerr.ErrorForCode(resp.ErrorCode))
-	awaitStreamsRefusal(c, join, kerr.UnsupportedVersion, "switched off")
+	harness.ForRelease(t, 1, checkStreamsGroup)
 }
 
-func TestAStreamsGroupOfAnUpgradedNodeComesBackFromABackup(t *testing.T) {
-	tier.Full(t)
-	t.Parallel()
-	m := harness.Standalone(t)
-	m.Wrap = harness.AsReleased(t)
-	m.Start()
-	m.C.Create("in", 2, 1)
-	m.Stop()
-	m.Wrap = nil
+func checkStreamsGroup(t *testing.T, from harness.Release) {
+	d := from.Data(t, "one-topic")
+	m := d.Standalone("")
+	d.Written(nil, func([]string) {
+		m.Start()
+		m.C.Create("in", 2, 1)
+		m.Stop()
+	})
 	m.Start()
 	epoch := awaitStreamsTasks(m.C, harness.StreamsJoin("app", "member", "in"))
 	m.BackUp()
@@ -60,6 +38,12 @@ func TestAStreamsGroupOfAnUpgradedNodeComesBackFromABackup(t *testing.T) {
 	if inventory := m.Do("cluster", "inventory", "-o", "json"); !strings.Contains(inventory, "streams.version") {
 		t.Errorf("the inventory lacks streams.version:\n%s", inventory)
 	}
+
+	off := &kmsg.UpdateFeaturesRequest{TimeoutMillis: 30_000, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "streams.version", UpgradeType: 2}}}
+	resp, err := off.RequestWith(t.Context(), m.C.NewClient())
+	harness.Must(t, err)
+	harness.Must(t, kerr.ErrorForCode(resp.ErrorCode))
+	awaitStreamsRefusal(m.C, harness.StreamsJoin("app", "member", "in"), kerr.UnsupportedVersion, "switched off")
 }
 
 func awaitStreamsRefusal(c *harness.Cluster, beat *kmsg.StreamsGroupHeartbeatRequest, code *kerr.Error, why string) {

@@ -93,20 +93,29 @@ func (l *tailedLog) await(agent, line string, times int) {
 func TestALogThatTheReleaseHasTailedGoesOnWithoutAGapOrARepeat(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	l := &tailedLog{t: t, node: harness.Standalone(t)}
-	harness.Must(t, os.Mkdir(l.path(""), 0o700))
-	ownHome := []string{"env", "HOME=" + l.node.C.Dir} // for the default position file
-	l.node.Wrap = slices.Concat(ownHome, harness.LastRelease(t).Wrap(t))
-	l.node.Start()
-	packed := l.write()
-	l.compress("app.log", "app.log-1.gz")
-	copied := l.write()
-	l.deploy("archive")
-	l.await("archive", packed, 1)
-	l.await("archive", copied, 1)
-	l.copyTruncate("app.log-2")
-	l.await("archive", l.write(), 1)
-	l.node.Stop()
+	harness.ForEachReleaseFrom(t, harness.SixthRelease, checkTailedLog)
+}
+
+func checkTailedLog(t *testing.T, from harness.Release) {
+	d := from.Data(t, "tailed-log")
+	l := &tailedLog{t: t, node: d.Standalone("")}
+	ownHome := []string{"env", "HOME=" + d.Dir} // for the default position file
+	d.Written(&l.written, func(released []string) {
+		harness.Must(t, os.Mkdir(l.path(""), 0o700))
+		l.node.Wrap = slices.Concat(ownHome, released)
+		l.node.Start()
+		packed := l.write()
+		if from.Live { // a compressed file that was read as text is known only by its inode
+			l.compress("app.log", "app.log-1.gz")
+		}
+		copied := l.write()
+		l.deploy("archive")
+		l.await("archive", packed, 1)
+		l.await("archive", copied, 1)
+		l.copyTruncate("app.log-2")
+		l.await("archive", l.write(), 1)
+		l.node.Stop()
+	})
 	before, stoppedAt := l.delivered("archive"), len(l.written)
 
 	l.write()

@@ -34,12 +34,13 @@ agents:
 func TestATopicCopyOfTheReleaseGoesOnWithoutAGapOrARepeat(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	n := harness.Standalone(t)
-	n.Wrap = harness.LastRelease(t).Wrap(t)
-	n.Start()
+	harness.ForEachReleaseFrom(t, harness.SixthRelease, checkTopicCopy)
+}
+
+func checkTopicCopy(t *testing.T, from harness.Release) {
+	d := from.Data(t, "topic-copy")
+	n := d.Standalone("")
 	client := n.C.NewClient()
-	_, err := kadm.NewClient(client).CreateTopic(t.Context(), 4, 1, nil, "src")
-	harness.Must(t, err)
 	var written []string
 	write := func() {
 		for range 20 {
@@ -67,12 +68,16 @@ func TestATopicCopyOfTheReleaseGoesOnWithoutAGapOrARepeat(t *testing.T) {
 		}
 	}
 
-	deploy("audit", "in", "--as", "topology") // as the release's own command names it
-	write()
-	expectAll("under the release", "audit")
-	write()
-	n.Stop()
-	n.Wrap = nil
+	d.Written(&written, func([]string) {
+		n.Start()
+		_, err := kadm.NewClient(client).CreateTopic(t.Context(), 4, 1, nil, "src")
+		harness.Must(t, err)
+		deploy("audit", "in", "--as", "topology") // as the release's own command names it
+		write()
+		expectAll("under the release", "audit")
+		write()
+		n.Stop()
+	})
 	n.Start()
 	write()
 	expectAll("after the upgrade", "audit")

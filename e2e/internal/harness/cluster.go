@@ -38,6 +38,8 @@ type Member struct {
 	Args   []string // of this node alone
 	Wrap   []string // what it is run under
 
+	commandWrap []string // what the commands of Do are run under
+
 	mu  sync.Mutex
 	run *Node // nil between two runs
 }
@@ -189,7 +191,7 @@ func (m *Member) signal(s syscall.Signal) {
 // Do runs a command that asks this node, and returns what it printed. It must succeed.
 func (m *Member) Do(args ...string) string {
 	m.C.T.Helper()
-	cmd := Command(nil, args...)
+	cmd := Command(m.commandWrap, args...)
 	cmd.Env = append(os.Environ(), "SLUICE_SERVER=http://"+m.HTTP, "SLUICE_BOOTSTRAP_SERVER="+m.Kafka)
 	var errs strings.Builder
 	cmd.Stderr = &errs

@@ -28,8 +28,8 @@ func TwoReplicaArgs() []string {
 type Ledger struct {
 	c      *Cluster
 	topic  string
-	writes int64    // also the offset that its groups have committed
-	values []string // of each partition
+	Writes int64    // also the offset that its groups have committed
+	Values []string // of each partition
 }
 
 // NewLedger creates the topic with the default replication factor, which must be replicas.
@@ -37,8 +37,11 @@ func (c *Cluster) NewLedger(topic string, replicas int) *Ledger {
 	c.T.Helper()
 	c.Nodes[1].Do("topic", "create", topic, "--partitions", fmt.Sprint(Coordinators))
 	c.AwaitInSync(topic, Coordinators, replicas)
-	return &Ledger{c: c, topic: topic}
+	return c.LedgerOf(topic)
 }
+
+// LedgerOf is a Ledger of a topic that exists. Its exported fields say what that holds.
+func (c *Cluster) LedgerOf(topic string) *Ledger { return &Ledger{c: c, topic: topic} }
 
 // Write commits a transaction and an offset at each coordinator.
 func (l *Ledger) Write() {
@@ -48,7 +51,7 @@ func (l *Ledger) Write() {
 	defer cancel()
 	for i := range Coordinators {
 		name := fmt.Sprint("ledger-", i) // consecutive names hash to consecutive coordinators
-		value := fmt.Sprintf("%d.%d", l.writes, i)
+		value := fmt.Sprintf("%d.%d", l.Writes, i)
 		client := l.c.NewClient(kgo.TransactionalID(name))
 		Until(t, name+" has a transaction coordinator", func() bool {
 			_, _, err := client.ProducerID(ctx)
@@ -57,11 +60,11 @@ func (l *Ledger) Write() {
 		Must(t, client.BeginTransaction())
 		ProduceTo(t, client, l.topic, Coordinators, value)
 		Must(t, client.EndTransaction(ctx, kgo.TryCommit))
-		l.values = append(l.values, value)
+		l.Values = append(l.Values, value)
 		l.commitNext(ctx, kadm.NewClient(client), name)
 		client.Close()
 	}
-	l.writes++
+	l.Writes++
 }
 
 func (l *Ledger) commitNext(ctx context.Context, admin *kadm.Client, group string) {
@@ -73,18 +76,18 @@ func (l *Ledger) commitNext(ctx context.Context, admin *kadm.Client, group strin
 		committed = answer.Offsets()
 		return err == nil && answer.Error() == nil
 	})
-	if got := committed[l.topic][0].At; got != l.writes {
-		t.Errorf("group %s is at %d, want %d", group, got, l.writes)
+	if got := committed[l.topic][0].At; got != l.Writes {
+		t.Errorf("group %s is at %d, want %d", group, got, l.Writes)
 	}
-	next.AddOffset(l.topic, 0, l.writes+1, -1)
+	next.AddOffset(l.topic, 0, l.Writes+1, -1)
 	Until(t, group+" commits", func() bool { return admin.CommitAllOffsets(ctx, group, next) == nil })
 }
 
 // Check reads each partition, which must have every write once and in order.
 func (l *Ledger) Check() {
 	l.c.T.Helper()
-	want := strings.Join(l.values, " ")
-	got := l.c.ReadCommitted(l.topic, Coordinators, l.values[len(l.values)-1])
+	want := strings.Join(l.Values, " ")
+	got := l.c.ReadCommitted(l.topic, Coordinators, l.Values[len(l.Values)-1])
 	if slices.ContainsFunc(got, func(values string) bool { return values != want }) {
 		l.c.T.Errorf("the partitions of %s hold %q, want %q in each", l.topic, got, want)
 	}

@@ -10,22 +10,22 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/internal/durable"
-	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 // Release is a commit that .ci/released lists.
 type Release struct {
 	name string // the commit, shortened
-	// First: it has no encryption and no backups, and its nodes always connect directly.
+	// First: it has no encryption, backups, users or dead letters.
 	First bool
 	// Number counts the releases from 1.
 	Number int
+	// Live: the test runs the release, in place of unpacking what it once wrote. Only the last one is.
+	Live   bool
 	commit string
 	binary func() (path string, err error)
 }
 
-// ThirdRelease is the Number of the first release with tiers, links, schemas, edge hosts, and
-// direct connections on the cluster port.
+// ThirdRelease is the Number of the first release with tiers, links, schemas, edge hosts and pauses.
 const ThirdRelease = 3
 
 // FourthRelease is the Number of the first release with packed stores (formats 5 and 6) and --tier-backup.
@@ -35,8 +35,8 @@ const FourthRelease = 4
 // in the tier, delegation tokens, renames, and producer ids that differ between clusters.
 const FifthRelease = 5
 
-// SixthRelease is the Number of the first release with a broker 0, strict lakes, folders for a header's
-// slashes, and stores in dataDirs.
+// SixthRelease is the Number of the first release with a broker 0, strict lakes, Iceberg tables, folders
+// for a header's slashes, and stores in dataDirs.
 const SixthRelease = 6
 
 // releases are oldest first.
@@ -50,18 +50,22 @@ var releases = sync.OnceValues(func() (list []Release, err error) {
 	return list, err
 })
 
-// build builds the release from Git's history. Its source always lies at the same path, so that
-// Go's build cache has the binary for the other folders of tests and for later runs.
+// build builds the release from Git's history. A release never changes, so its binary stays in the
+// user's cache, for the other folders of tests and for later runs.
 func (r Release) build() (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return "", err
 	}
-	dir, path := filepath.Join(cache, "sluice-releases"), filepath.Join(SuiteDir, "sluice-"+r.name)
+	dir := filepath.Join(cache, "sluice-releases")
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", err
 	}
+	path := filepath.Join(dir, "sluice-"+r.name)
 	return path, durable.WithDirLock(dir, func() error {
+		if _, err := os.Stat(path); err == nil {
+			return nil
+		}
 		source := filepath.Join(dir, r.commit)
 		defer func() { _ = os.RemoveAll(source) }()
 		unpack := exec.Command("sh", "-ec", `mkdir -p "$1"; git archive "$0" | tar -x -C "$1"`, r.commit, source)
@@ -69,7 +73,11 @@ func (r Release) build() (string, error) {
 		if out, err := unpack.CombinedOutput(); err != nil {
 			return fmt.Errorf("unpack release %s: %w\n%s", r.name, err, out)
 		}
-		return build(source, path, nil, "-buildvcs=false")
+		built := filepath.Join(source, "sluice") // an interrupted copy must not count as the binary
+		if err := build(source, built, nil, "-buildvcs=false"); err != nil {
+			return err
+		}
+		return os.Rename(built, path)
 	})
 }
 
@@ -82,6 +90,9 @@ func (r Release) Wrap(t *testing.T) []string {
 // Binary builds the release, once, and returns its path.
 func (r Release) Binary(t *testing.T) string {
 	t.Helper()
+	if !r.Live && !recording() {
+		t.Fatalf("a test may run only the last release; take what %s wrote from Release.Data", r.name)
+	}
 	if exec.Command("git", "cat-file", "-e", r.commit).Run() != nil {
 		t.Skipf("skipped: release %s is not in this clone; run git fetch --unshallow", r.name)
 	}
@@ -101,8 +112,8 @@ func mustListReleases(t *testing.T) []Release {
 	return list
 }
 
-// ForEachRelease runs test as a parallel subtest for each release. Each costs a build, so only
-// .ci/full has those between the first and the last.
+// ForEachRelease runs test as a parallel subtest for the stored data of each release. One more, "live",
+// runs the last release: stored data has no running clients, and its files have lost their inodes.
 func ForEachRelease(t *testing.T, test func(*testing.T, Release)) {
 	t.Helper()
 	ForEachReleaseFrom(t, 1, test)
@@ -111,36 +122,31 @@ func ForEachRelease(t *testing.T, test func(*testing.T, Release)) {
 // ForEachReleaseFrom is ForEachRelease without the releases before that Number.
 func ForEachReleaseFrom(t *testing.T, number int, test func(*testing.T, Release)) {
 	t.Helper()
-	list := mustListReleases(t)
-	for _, r := range list[number-1:] {
-		t.Run(r.name, func(t *testing.T) {
-			if !r.First && r.Number < len(list) {
-				tier.Full(t)
-			}
-			t.Parallel()
-			test(t, r)
-		})
+	for _, r := range mustListReleases(t)[number-1:] {
+		r.run(t, r.name, test)
 	}
+	LastRelease(t).run(t, "live", test)
 }
 
-// LastRelease is the newest release.
+// ForRelease runs test as a parallel subtest for the stored data of the release with that Number.
+func ForRelease(t *testing.T, number int, test func(*testing.T, Release)) {
+	t.Helper()
+	r := mustListReleases(t)[number-1]
+	r.run(t, r.name, test)
+}
+
+func (r Release) run(t *testing.T, name string, test func(*testing.T, Release)) {
+	t.Run(name, func(t *testing.T) {
+		t.Parallel()
+		test(t, r)
+	})
+}
+
+// LastRelease is the newest release, the only one whose nodes may run beside those of this build.
 func LastRelease(t *testing.T) Release {
 	t.Helper()
 	list := mustListReleases(t)
-	return list[len(list)-1]
-}
-
-// ReleaseBefore is the last release without the features of that Number.
-func ReleaseBefore(t *testing.T, number int) Release {
-	t.Helper()
-	return mustListReleases(t)[number-2]
-}
-
-// AsReleased is Wrap of the first release, for tests of what that one lacks.
-func AsReleased(t *testing.T) (wrap []string) {
-	t.Helper()
-	if os.Getenv(KeyFileVariable) != "" {
-		t.Skip("skipped: the first release has no encryption at rest")
-	}
-	return mustListReleases(t)[0].Wrap(t)
+	last := list[len(list)-1]
+	last.Live = true
+	return last
 }

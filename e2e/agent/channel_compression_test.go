@@ -1,4 +1,4 @@
-package upgrade
+package agent
 
 import (
 	"encoding/json"
@@ -31,19 +31,19 @@ func mustReport(t *testing.T, args ...string) (report storeReport) {
 }
 
 // A backlog grows under each codec in turn, with a kill after each. Then it must survive every
-// tool that handles a store, and the last release must read it.
-func TestACompressedBacklogSurvivesKillsToolsAndADowngrade(t *testing.T) {
+// tool that handles a store.
+func TestACompressedBacklogSurvivesKillsAndTools(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	// Each codec ends with a small batch, so that a repair meets both gaps and a lost tail.
 	const linesPerCodec, smallBatch = 4000, 5
 	dir := harness.WorkDir(t)
 	data := filepath.Join(dir, "data")
-	run := func(t *testing.T, wrap []string, data, more string, held int, flags ...string) *harness.Node {
+	run := func(t *testing.T, data, more string, held int, flags ...string) *harness.Node {
 		conf := strings.NewReplacer("SINKS", "c", "DIR/", dir+"/").Replace(strings.Replace(harness.TailConf, "a.sinks = SINKS\n", "", 1)) +
 			"a.sources.r.batchSize = 1000\na.channels.c.type = file\na.channels.c.dataDirs = " + dir + "/flume\n" + more
 		harness.Must(t, os.WriteFile(data+".conf", []byte(conf), 0o600))
-		n := harness.Start(t, data+".stderr", harness.Command(wrap, append([]string{"agent", "-n", "a", "-f", data + ".conf", "--data", data, "--http", "127.0.0.1:0", "--ready-json"}, flags...)...))
+		n := harness.Start(t, data+".stderr", harness.Command(nil, append([]string{"agent", "-n", "a", "-f", data + ".conf", "--data", data, "--http", "127.0.0.1:0", "--ready-json"}, flags...)...))
 		n.MustBeReady()
 		// Not the ledger's "held", which includes events that a kill would send back to the source.
 		want := regexp.MustCompile(fmt.Sprintf(`sluice_channel_events\{[^}]*\} %d\n`, held))
@@ -61,7 +61,7 @@ func TestACompressedBacklogSurvivesKillsToolsAndADowngrade(t *testing.T) {
 			}
 			written += count
 			harness.Must(t, os.WriteFile(filepath.Join(dir, "in"), text, 0o600))
-			run(t, nil, data, "a.channels.c.compression = "+codec+"\n", written).Kill()
+			run(t, data, "a.channels.c.compression = "+codec+"\n", written).Kill()
 		}
 		// Files overstate the size, as recovery copies the frames that it replays. check counts each
 		// batch once, but only in a recovered store: the backup recovers a copy.
@@ -83,15 +83,15 @@ func TestACompressedBacklogSurvivesKillsToolsAndADowngrade(t *testing.T) {
 	harness.ExpectExit(t, 0, "", "encryption", "init", key)
 
 	all := slices.Collect(strings.Lines(string(text)))
-	deliver := func(t *testing.T, want, wrap []string, data, more string, flags ...string) {
+	deliver := func(t *testing.T, want []string, data, more string, flags ...string) {
 		out := t.TempDir()
-		run(t, wrap, data, "a.sinks = k\na.sinks.k.type = file_roll\na.sinks.k.channel = c\na.sinks.k.sink.rollInterval = 0\na.sinks.k.sink.directory = "+out+"\n"+more, 0, flags...).Stop()
+		run(t, data, "a.sinks = k\na.sinks.k.type = file_roll\na.sinks.k.channel = c\na.sinks.k.sink.rollInterval = 0\na.sinks.k.sink.directory = "+out+"\n"+more, 0, flags...).Stop()
 		files, _ := filepath.Glob(filepath.Join(out, "*"))
 		harness.MustDeliver(t, harness.LinesOfFiles(t, files...), want)
 	}
 	t.Run("restored with encryption", func(t *testing.T) {
 		harness.ExpectExit(t, 0, "", "restore", filepath.Join(dir, "backup"), data+".restored", "--encrypt", "--encryption-key-file", key)
-		deliver(t, all, nil, data+".restored", "", "--encryption-key-file", key)
+		deliver(t, all, data+".restored", "", "--encryption-key-file", key)
 	})
 	t.Run("repaired without Badger", func(t *testing.T) {
 		harness.CopyDir(t, data, data+".repaired")
@@ -112,7 +112,6 @@ func TestACompressedBacklogSurvivesKillsToolsAndADowngrade(t *testing.T) {
 			t.Fatalf("the repair keeps %d of %d events", len(want), len(all))
 		}
 		// Without the source, which would read a lost tail again or not, depending on its position file.
-		deliver(t, want, nil, data+".repaired", "a.sources =\n")
+		deliver(t, want, data+".repaired", "a.sources =\n")
 	})
-	t.Run("read by the first release", func(t *testing.T) { deliver(t, all, harness.AsReleased(t), data, "") })
 }
