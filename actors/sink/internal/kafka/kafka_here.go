@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies/clientprops"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // kafkaHere writes events to topics of its own node: batches go to the
@@ -50,7 +51,7 @@ type kafkaHere struct {
 	topics   map[string]*fedTopic
 	sent     []*feed // in this delivery
 	wait     sync.WaitGroup
-	turn     producer.Partitioner
+	choose   partitioner
 	delivery int
 	event    kafkaEvent
 	headers  []record.RecordHeader
@@ -326,9 +327,30 @@ func (k *kafkaHere) partitionFor(t *fedTopic, e *kafkaEvent, at int64) int32 {
 	case e.partition != anyPartition:
 		return e.partition
 	case e.key != nil && k.route.spread == clientprops.ByKey:
-		return producer.ForKey(e.key, int(n))
+		return k.choose.forKey(e.key, n)
 	}
 	return (k.keyless(t, at, n) + shift%n) % n
+}
+
+// partitioner chooses partitions as Kafka's clients do. It is not safe for concurrent use.
+type partitioner struct {
+	keyed kgo.Record // reused, since a new one would be allocated for each event
+	turn  uint32
+}
+
+// byKey is Java's partitioner. It keeps no state for records with a key.
+var byKey = kgo.StickyKeyPartitioner(nil).ForTopic("")
+
+// forKey is the partition of n that belongs to key, which is not nil.
+func (p *partitioner) forKey(key []byte, n int32) int32 {
+	p.keyed.Key = key
+	return int32(byKey.Partition(&p.keyed, int(n)))
+}
+
+// forBatch is the partition of n for the next batch without keys.
+func (p *partitioner) forBatch(n int32) int32 {
+	p.turn++
+	return int32((p.turn - 1) % uint32(n))
 }
 
 // maxShift is far above any number of partitions, so that each is as likely.
@@ -346,7 +368,7 @@ func (k *kafkaHere) keyless(t *fedTopic, at int64, n int32) int32 {
 		return int32(at / stickyRun % int64(n))
 	}
 	if t.turned != k.delivery {
-		t.turned, t.turn = k.delivery, k.turn.ForBatch(int(n))
+		t.turned, t.turn = k.delivery, k.choose.forBatch(n)
 	}
 	return t.turn
 }

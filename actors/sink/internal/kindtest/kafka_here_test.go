@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/actors/internal/partitiontest"
 	"github.com/sluicehq/sluice/actors/partition"
@@ -377,7 +378,7 @@ func TestAnEventBecomesARecordOfTheNodeAsInFlume(t *testing.T) {
 	if letters, err := b.send(map[string]string{"key": "abc", "topic": "four"}, map[string]string{"kafka.topic": "x", "useFlumeEventFormat": "true"}, api.Env{}); err != nil || len(letters) > 0 {
 		t.Fatal(letters, err)
 	}
-	where := int(producer.ForKey([]byte("abc"), 4))
+	where := int(partitionOfKey("abc", 4))
 	flume := string([]byte{4, 6, 'k', 'e', 'y', 6, 'a', 'b', 'c', 10, 't', 'o', 'p', 'i', 'c', 8, 'f', 'o', 'u', 'r', 0, 8, 'b', 'o', 'd', 'y'})
 	want := []stored{{3, "k", "body", 77, 1}, {3, "k", "body", 77, 1}, {where, "abc", flume, 0, 0}}
 	got := b.read("four")
@@ -496,7 +497,7 @@ func TestRoundRobinLeavesNoPartitionOfATopicOut(t *testing.T) {
 func TestKeysCountInATopicOfTheNodeWhereThePartitionerLooksAtThem(t *testing.T) {
 	b := newBroker(t)
 	byKey := make([]int, 4)
-	byKey[producer.ForKey([]byte("key"), 4)] = 8
+	byKey[partitionOfKey("key", 4)] = 8
 	for i, c := range []struct {
 		property, value string
 		want            []int // events in each partition
@@ -511,4 +512,9 @@ func TestKeysCountInATopicOfTheNodeWhereThePartitionerLooksAtThem(t *testing.T) 
 			}
 		}
 	}
+}
+
+// partitionOfKey is the partition of n to which a Java client sends key.
+func partitionOfKey(key string, n int) int32 {
+	return int32(kgo.StickyKeyPartitioner(nil).ForTopic("").Partition(&kgo.Record{Key: []byte(key)}, n))
 }
