@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/encoding/checksum"
 	"github.com/sluicehq/sluice/internal/load/loadgen"
-	"github.com/sluicehq/sluice/persistence/record"
 )
 
 const (
@@ -31,7 +31,7 @@ func tinyBatch(value []byte, now int64) []byte {
 		ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, NumRecords: 1, Records: r.AppendTo(nil),
 	}
 	b := batch.AppendTo(make([]byte, 0, tinyBatchBytes))
-	record.SetCRC(b)
+	binary.BigEndian.PutUint32(b[17:], checksum.Of(b[21:]))
 	return b
 }
 
