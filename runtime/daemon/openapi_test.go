@@ -44,7 +44,7 @@ var openAPIUsers = map[string]string{"open": "", "reader": "bob:right@", "admin"
 func newOpenAPIClient(t *testing.T, addr string) *openAPIClient {
 	c := &openAPIClient{t: t, addr: addr, compiler: jsonschema.NewCompiler()}
 	_, served := c.send("reader", "GET", "/api/v1/openapi.json", "")
-	if committed, err := os.ReadFile("../admin/openapi.json"); err != nil || !bytes.Equal(served, committed) {
+	if committed, err := os.ReadFile("../internal/adminserver/openapi.json"); err != nil || !bytes.Equal(served, committed) {
 		t.Fatalf("the node does not serve the committed file (%v): %.200s", err, served)
 	}
 	var typed struct {
