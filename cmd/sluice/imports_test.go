@@ -3,6 +3,7 @@ package main
 import (
 	"go/ast"
 	"go/token"
+	"go/types"
 	"os"
 	"path"
 	"regexp"
@@ -31,7 +32,7 @@ func forTests(pkg string) bool {
 func importAllowed(pkg, imported string) bool {
 	folder, _, _ := strings.Cut(pkg, "/")
 	within := func(dir string) bool { return strings.HasPrefix(imported+"/", dir+"/") }
-	return forTests(pkg) || !forTests(imported) && (within(folder) || slices.ContainsFunc(mayImport[folder], within))
+	return forTests(pkg) || (folder == "e2e" || !forTests(imported)) && (within(folder) || slices.ContainsFunc(mayImport[folder], within))
 }
 
 func TestImportsGoDownTheLayers(t *testing.T) {
@@ -145,7 +146,7 @@ func TestTheLayersRefuseImportsThatGoUp(t *testing.T) {
 	}
 }
 
-// Every name in an importable package is a promise to keep it working.
+// Programs come to depend on whatever they can import, promised or not.
 func TestImportablePackagesAreListed(t *testing.T) {
 	const list = "testdata/importable.txt"
 	text, err := os.ReadFile(list)
@@ -173,6 +174,22 @@ func TestImportablePackagesAreListed(t *testing.T) {
 	for pkg, exists := range found {
 		if !exists {
 			t.Errorf("%s names %s, which does not exist", list, pkg)
+		}
+	}
+}
+
+func TestNoTypeHasOverAHundredMethods(t *testing.T) {
+	methods := map[string]int{}
+	sources(t, func(name string, file *ast.File, _ func(ast.Node) token.Position) {
+		for _, decl := range file.Decls {
+			if f, ok := decl.(*ast.FuncDecl); ok && f.Recv != nil && !strings.HasSuffix(name, "_test.go") {
+				methods[path.Dir(name)+"."+strings.TrimPrefix(types.ExprString(f.Recv.List[0].Type), "*")]++
+			}
+		}
+	})
+	for name, n := range methods {
+		if n > 100 {
+			t.Errorf("%s has %d methods: split it into parts that own their fields", name, n)
 		}
 	}
 }

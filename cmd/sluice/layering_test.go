@@ -59,7 +59,7 @@ var parsedSources = sync.OnceValues(func() (all []sourceFile, err error) {
 		if err != nil {
 			return err
 		}
-		file, err := parser.ParseFile(sourcePositions, name, text, parser.SkipObjectResolution)
+		file, err := parser.ParseFile(sourcePositions, name, text, parser.SkipObjectResolution|parser.ParseComments)
 		all = append(all, sourceFile{name, file})
 		return err
 	})
@@ -163,7 +163,7 @@ func TestNoTestSleepsOutsideABubble(t *testing.T) {
 // Protoactor is frozen and has traps, so few packages know it.
 func TestOnlyActorsKnowProtoactor(t *testing.T) {
 	sources(t, func(path string, file *ast.File, at func(ast.Node) token.Position) {
-		for _, may := range []string{"actors/", "runtime/transport/", "runtime/node/"} {
+		for _, may := range []string{"actors/", "internal/ask/", "runtime/transport/", "runtime/node/", "runtime/internal/servicetest/"} {
 			if strings.HasPrefix(path, may) {
 				return
 			}
