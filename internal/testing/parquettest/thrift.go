@@ -38,7 +38,7 @@ func readValue(ctx context.Context, p *thrift.TCompactProtocol, typ thrift.TType
 	switch typ {
 	case thrift.BOOL:
 		return p.ReadBool(ctx)
-	case thrift.I32, thrift.I64:
+	case thrift.I16, thrift.I32, thrift.I64:
 		return p.ReadI64(ctx)
 	case thrift.STRING:
 		return p.ReadString(ctx)

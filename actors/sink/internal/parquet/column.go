@@ -3,12 +3,15 @@ package parquet
 import (
 	"encoding/binary"
 	"iter"
+
+	"github.com/parquet-go/parquet-go/format"
 )
 
 // column collects one column of a row group.
 type column struct {
-	leaf       *node
-	typ, width int // see node.physical
+	leaf  *node
+	typ   format.Type // see node.physical
+	width int
 
 	// The open page. A boolean takes a byte until the page is encoded.
 	entries    int // values and nulls
@@ -29,7 +32,7 @@ type column struct {
 func newColumn(leaf *node, s *summary) column {
 	c := column{leaf: leaf, summary: s}
 	c.typ, c.width = leaf.physical()
-	c.dictionary.closed = c.typ == typeBoolean || c.typ == typeFixed // not all readers have dictionaries for these
+	c.dictionary.closed = c.typ == format.Boolean || c.typ == format.FixedLenByteArray // not all readers have dictionaries for these
 	return c
 }
 

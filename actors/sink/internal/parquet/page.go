@@ -6,6 +6,8 @@ import (
 	"math/bits"
 	"slices"
 
+	"github.com/parquet-go/parquet-go/format"
+
 	"github.com/sluicehq/sluice/internal/encoding/compression"
 )
 
@@ -29,15 +31,22 @@ func (c Codec) compress(buf, src []byte) []byte {
 	return compression.ParquetZstd.Append(buf[:0], src)
 }
 
-// Encodings and page types.
-const (
-	encodingPlain      = 0
-	encodingDictionary = 2
-	encodingRLE        = 3
+// pageHeader stands in for format.PageHeader, which would state for every data page that it has no nulls.
+type pageHeader struct {
+	Type       format.PageType              `thrift:"1,required"`
+	RawSize    int32                        `thrift:"2,required"`
+	Size       int32                        `thrift:"3,required"`
+	CRC        int32                        `thrift:"4,required"`
+	Data       *dataPageHeader              `thrift:"5,optional"`
+	Dictionary *format.DictionaryPageHeader `thrift:"7,optional"`
+}
 
-	dataPage       = 0
-	dictionaryPage = 2
-)
+type dataPageHeader struct {
+	Entries int32           `thrift:"1,required"`
+	Values  format.Encoding `thrift:"2,required"`
+	Defs    format.Encoding `thrift:"3,required"`
+	Reps    format.Encoding `thrift:"4,required"`
+}
 
 // pageEncoder has the buffers that all columns of a Writer share.
 type pageEncoder struct {
@@ -59,26 +68,20 @@ func (e *pageEncoder) finishPage(c *column) {
 	}
 	e.raw = appendLevels(e.raw[:0], c.reps, c.leaf.maxRep)
 	e.raw = appendLevels(e.raw, c.defs, c.leaf.maxDef)
-	encoding := encodingPlain
+	encoding := format.Plain
 	var indexed bool
 	switch e.ids, indexed = c.dictionary.encode(e.ids[:0], c); {
 	case indexed:
-		encoding = encodingDictionary
+		encoding = format.PlainDictionary
 		width := max(1, bits.Len(uint(c.dictionary.entries-1)))
 		e.raw = appendHybrid(append(e.raw, byte(width)), e.ids, width)
-	case c.typ == typeBoolean:
+	case c.typ == format.Boolean:
 		e.raw = appendPacked(e.raw, c.plain, (len(c.plain)+7)&^7, 1)
 	default:
 		e.raw = append(e.raw, c.plain...)
 	}
-	c.pages = append(c.pages, e.page(c, dataPage, e.raw, func(h *compact) {
-		h.nested(5, func() {
-			h.i32(1, c.entries)
-			h.i32(2, encoding)
-			h.i32(3, encodingRLE)
-			h.i32(4, encodingRLE)
-		})
-	}))
+	data := &dataPageHeader{Entries: int32(c.entries), Values: encoding, Defs: format.RLE, Reps: format.RLE}
+	c.pages = append(c.pages, e.page(c, pageHeader{Type: format.DataPage, Data: data}, e.raw))
 	c.total += int64(c.entries)
 	c.entries, c.reps, c.defs, c.plain = 0, c.reps[:0], c.defs[:0], c.plain[:0]
 }
@@ -88,28 +91,18 @@ func (e *pageEncoder) dictionaryPage(c *column) []byte {
 	if !c.dictionary.used {
 		return nil
 	}
-	return e.page(c, dictionaryPage, c.dictionary.plain, func(h *compact) {
-		h.nested(7, func() {
-			h.i32(1, c.dictionary.entries)
-			h.i32(2, encodingDictionary)
-		})
-	})
+	dictionary := &format.DictionaryPageHeader{NumValues: int32(c.dictionary.entries), Encoding: format.PlainDictionary}
+	return e.page(c, pageHeader{Type: format.DictionaryPage, Dictionary: dictionary}, c.dictionary.plain)
 }
 
 // page compresses raw, puts its header before it, and counts it in c's sizes.
-func (e *pageEncoder) page(c *column, typ int, raw []byte, details func(*compact)) []byte {
+func (e *pageEncoder) page(c *column, h pageHeader, raw []byte) []byte {
 	e.packed = e.codec.compress(e.packed, raw)
-	var h compact
-	h.structItem(func() {
-		h.i32(1, typ)
-		h.i32(2, len(raw))
-		h.i32(3, len(e.packed))
-		h.i32(4, int(crc32.ChecksumIEEE(e.packed)))
-		details(&h)
-	})
-	c.size += int64(len(h.buf) + len(e.packed))
-	c.rawSize += int64(len(h.buf) + len(raw))
-	return slices.Concat(h.buf, e.packed)
+	h.RawSize, h.Size, h.CRC = int32(len(raw)), int32(len(e.packed)), int32(crc32.ChecksumIEEE(e.packed))
+	header := marshal(&h)
+	c.size += int64(len(header) + len(e.packed))
+	c.rawSize += int64(len(header) + len(raw))
+	return slices.Concat(header, e.packed)
 }
 
 func appendLevels(dst []byte, levels []uint8, highest uint8) []byte {

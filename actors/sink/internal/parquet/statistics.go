@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"encoding/binary"
 	"math"
+
+	"github.com/parquet-go/parquet-go/format"
 )
 
 // maxBoundBytes is the longest minimum or maximum that goes into the footer.
@@ -52,13 +54,13 @@ func (s *statistics) bounds(c *column) (low, high []byte) {
 	return append([]byte{}, s.min...), append([]byte{}, s.max...) // an empty text is a bound too
 }
 
-func (c *column) isFloat() bool { return c.typ == typeFloat || c.typ == typeDouble }
+func (c *column) isFloat() bool { return c.typ == format.Float || c.typ == format.Double }
 
 func (c *column) compare(a, b []byte) int {
 	switch {
-	case c.typ == typeInt32:
+	case c.typ == format.Int32:
 		return cmp.Compare(int32(binary.LittleEndian.Uint32(a)), int32(binary.LittleEndian.Uint32(b)))
-	case c.typ == typeInt64:
+	case c.typ == format.Int64:
 		return cmp.Compare(int64(binary.LittleEndian.Uint64(a)), int64(binary.LittleEndian.Uint64(b)))
 	case c.isFloat():
 		return cmp.Compare(floatOf(a), floatOf(b))

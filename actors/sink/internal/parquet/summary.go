@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/parquet-go/parquet-go/format"
+
 	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 
@@ -38,7 +40,7 @@ func (w *Writer) Summaries() []Summary {
 		if s.Kind == datum.Enum || c.leaf.storedAs == asText {
 			s.Kind = datum.String
 		}
-		if s.Decimal && c.typ != typeFixed {
+		if s.Decimal && c.typ != format.FixedLenByteArray {
 			slices.Reverse(s.Min)
 			slices.Reverse(s.Max)
 		}

@@ -3,177 +3,120 @@ package parquet
 import (
 	"time"
 
+	"github.com/parquet-go/parquet-go/deprecated"
+	"github.com/parquet-go/parquet-go/encoding/thrift"
+	"github.com/parquet-go/parquet-go/format"
+
 	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 
-// The numbers in this file are those of parquet.thrift.
-
-// Physical types.
-const (
-	typeBoolean   = 0
-	typeInt32     = 1
-	typeInt64     = 2
-	typeFloat     = 4
-	typeDouble    = 5
-	typeByteArray = 6
-	typeFixed     = 7
-)
-
-// Repetitions.
-const (
-	required = 0
-	optional = 1
-	repeated = 2
-)
-
-// Converted types: the annotations that older readers know.
-const (
-	convertedUTF8            = 0
-	convertedMap             = 1
-	convertedList            = 3
-	convertedDecimal         = 5
-	convertedDate            = 6
-	convertedTimeMillis      = 7 // and the next for microseconds
-	convertedTimestampMillis = 9 // likewise
-)
-
-// Members of the LogicalType union.
-const (
-	logicalString    = 1
-	logicalMap       = 2
-	logicalList      = 3
-	logicalDecimal   = 5
-	logicalDate      = 6
-	logicalTime      = 7
-	logicalTimestamp = 8
-)
-
-// timeUnits are the members of the TimeUnit union.
-var timeUnits = map[time.Duration]byte{time.Millisecond: 1, time.Microsecond: 2, time.Nanosecond: 3}
-
 // physical returns the type of a leaf's column and the size of its values, 0 if it varies.
-func (n *node) physical() (typ, width int) {
+func (n *node) physical() (typ format.Type, width int) {
 	if n.decimal != nil {
 		width = n.decimal.width()
 	}
 	switch {
 	case n.storedAs == asText:
 	case n.kind == datum.Boolean:
-		return typeBoolean, 1
+		return format.Boolean, 1
 	case n.kind == datum.Int || width == 4:
-		return typeInt32, 4
+		return format.Int32, 4
 	case n.kind == datum.Long || width == 8:
-		return typeInt64, 8
+		return format.Int64, 8
 	case n.kind == datum.Float:
-		return typeFloat, 4
+		return format.Float, 4
 	case n.kind == datum.Double:
-		return typeDouble, 8
+		return format.Double, 8
 	case n.decimal != nil:
-		return typeFixed, width
+		return format.FixedLenByteArray, width
 	case n.kind == datum.Fixed:
-		return typeFixed, n.size
+		return format.FixedLenByteArray, n.size
 	}
-	return typeByteArray, 0
+	return format.ByteArray, 0
 }
 
-// elements adds the SchemaElements of n and its descendants, and returns their number.
-func (n *node) elements(c *compact) int {
-	c.structItem(func() { n.element(c) })
-	count := 1
+// appendElements appends the SchemaElements of n and its descendants.
+func (n *node) appendElements(list []format.SchemaElement) []format.SchemaElement {
+	list = append(list, n.element())
 	for _, f := range n.fields {
-		count += f.typ.elements(c)
+		list = f.typ.appendElements(list)
 	}
 	if n.items == nil {
-		return count
+		return list
 	}
-	c.structItem(func() {
-		c.i32(3, repeated)
-		c.string(4, n.items.path[len(n.path)])
-		c.i32(5, 1+int(n.kind-datum.Array))
+	list = append(list, format.SchemaElement{
+		RepetitionType: thrift.New(format.Repeated),
+		Name:           n.items.path[len(n.path)],
+		NumChildren:    thrift.New(1 + int32(n.kind-datum.Array)),
 	})
 	if n.key != nil {
-		count += n.key.elements(c)
+		list = n.key.appendElements(list)
 	}
-	return count + 1 + n.items.elements(c)
+	return n.items.appendElements(list)
 }
 
-func (n *node) element(c *compact) {
+func (n *node) element() format.SchemaElement {
+	e := format.SchemaElement{Name: "schema", RepetitionType: thrift.New(format.Required), FieldID: int32(n.id)}
 	if n.kind < datum.Record {
 		typ, width := n.physical()
-		if c.i32(1, typ); typ == typeFixed {
-			c.i32(2, width)
+		e.Type = thrift.New(typ)
+		if typ == format.FixedLenByteArray {
+			e.TypeLength = thrift.New(int32(width))
 		}
+	} else {
+		e.NumChildren = thrift.New(int32(max(1, len(n.fields))))
 	}
 	if n.nullable {
-		c.i32(3, optional)
-	} else {
-		c.i32(3, required)
+		e.RepetitionType = thrift.New(format.Optional)
 	}
-	if len(n.path) == 0 {
-		c.string(4, "schema")
-	} else {
-		c.string(4, n.path[len(n.path)-1])
+	if len(n.path) > 0 {
+		e.Name = n.path[len(n.path)-1]
 	}
-	if n.kind >= datum.Record {
-		c.i32(5, max(1, len(n.fields)))
-	}
-	n.annotate(c)
+	n.annotate(&e)
+	return e
 }
 
-func (n *node) annotate(c *compact) {
-	simple := func(converted int, logical byte) {
-		c.i32(6, converted)
-		fieldID(c, n.id)
-		c.nested(10, func() { c.nested(logical, nil) })
+// annotate sets the logical type, and the converted type for readers that know only that.
+func (n *node) annotate(e *format.SchemaElement) {
+	set := func(converted deprecated.ConvertedType, logical format.LogicalTypeValue) {
+		e.ConvertedType, e.LogicalType.Value = thrift.New(converted), logical
 	}
 	switch {
 	case n.kind == datum.String || n.kind == datum.Enum || n.storedAs == asText: // pyarrow reads an ENUM as bytes
-		simple(convertedUTF8, logicalString)
+		set(deprecated.UTF8, &format.StringType{})
 	case n.kind == datum.Array:
-		simple(convertedList, logicalList)
+		set(deprecated.List, &format.ListType{})
 	case n.kind == datum.Map:
-		simple(convertedMap, logicalMap)
+		set(deprecated.Map, &format.MapType{})
 	case n.clock != nil && n.clock.Family == datum.Date:
-		simple(convertedDate, logicalDate)
+		set(deprecated.Date, &format.DateType{})
 	case n.storedAs == asMicros:
-		annotateTime(c, n.clock.In(time.Microsecond), n.id)
+		annotateTime(e, n.clock.In(time.Microsecond))
 	case n.clock != nil:
-		annotateTime(c, n.clock, n.id)
+		annotateTime(e, n.clock)
 	case n.decimal != nil:
-		c.i32(6, convertedDecimal)
-		c.i32(7, n.decimal.scale)
-		c.i32(8, n.decimal.precision)
-		fieldID(c, n.id)
-		c.nested(10, func() {
-			c.nested(logicalDecimal, func() {
-				c.i32(1, n.decimal.scale)
-				c.i32(2, n.decimal.precision)
-			})
-		})
-	default:
-		fieldID(c, n.id)
+		decimal := &format.DecimalType{Scale: int32(n.decimal.scale), Precision: int32(n.decimal.precision)}
+		set(deprecated.Decimal, decimal)
+		e.Scale, e.Precision = thrift.New(decimal.Scale), thrift.New(decimal.Precision)
 	}
 }
 
-func fieldID(c *compact, id int) {
-	if id != 0 {
-		c.i32(9, id)
-	}
+var timeUnits = map[time.Duration]format.TimeUnitValue{
+	time.Millisecond: &format.MilliSeconds{}, time.Microsecond: &format.MicroSeconds{}, time.Nanosecond: &format.NanoSeconds{},
 }
 
-func annotateTime(c *compact, k *datum.Clock, id int) {
-	converted, logical := convertedTimestampMillis, byte(logicalTimestamp)
+func annotateTime(e *format.SchemaElement, k *datum.Clock) {
+	unit, utc := format.TimeUnit{Value: timeUnits[k.Unit]}, k.Family == datum.Instant
+	millis, micros := deprecated.TimestampMillis, deprecated.TimestampMicros
+	e.LogicalType.Value = &format.TimestampType{IsAdjustedToUTC: utc, Unit: unit}
 	if k.Family == datum.TimeOfDay {
-		converted, logical = convertedTimeMillis, logicalTime
+		millis, micros = deprecated.TimeMillis, deprecated.TimeMicros
+		e.LogicalType.Value = &format.TimeType{IsAdjustedToUTC: utc, Unit: unit}
 	}
-	if k.Unit != time.Nanosecond {
-		c.i32(6, converted+int(timeUnits[k.Unit])-1)
+	switch k.Unit {
+	case time.Millisecond:
+		e.ConvertedType = thrift.New(millis)
+	case time.Microsecond:
+		e.ConvertedType = thrift.New(micros)
 	}
-	fieldID(c, id)
-	c.nested(10, func() {
-		c.nested(logical, func() {
-			c.bool(1, k.Family == datum.Instant) // isAdjustedToUTC
-			c.nested(2, func() { c.nested(timeUnits[k.Unit], nil) })
-		})
-	})
 }

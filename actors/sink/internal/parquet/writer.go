@@ -4,6 +4,11 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"math"
+	"slices"
+
+	"github.com/parquet-go/parquet-go/encoding/thrift"
+	"github.com/parquet-go/parquet-go/format"
 )
 
 const (
@@ -29,8 +34,8 @@ type Writer struct {
 	err       error // the first of out
 	rows      int64 // in the open row group
 	totalRows int64
-	groups    compact // metadata of the finished row groups
-	starts    []int64 // their offsets
+	groups    []format.RowGroup // the finished ones
+	starts    []int64           // their offsets
 }
 
 // NewWriter begins a file. A row group ends when it takes rowGroupBytes of memory.
@@ -91,22 +96,16 @@ func (w *Writer) finishRowGroup() {
 
 // addRowGroup ends the open row group. write writes the pages of each column in turn.
 func (w *Writer) addRowGroup(columns int, write func(column int) chunk) {
-	g, start := &w.groups, w.offset
-	g.structItem(func() {
-		var rawSize int64
-		g.list(1, thriftStruct, columns)
-		for i := range columns {
-			c := write(i)
-			g.structItem(func() { c.encode(g) })
-			rawSize += c.rawSize
-		}
-		g.i64(2, rawSize)
-		g.i64(3, w.rows)
-		g.i64(5, start)
-		g.i64(6, w.offset-start)
-	})
+	g := format.RowGroup{NumRows: w.rows, FileOffset: w.offset, Ordinal: int16(min(len(w.groups), math.MaxInt16))}
+	for i := range columns {
+		c := write(i)
+		g.Columns = append(g.Columns, format.ColumnChunk{MetaData: c.metadata()})
+		g.TotalByteSize += c.rawSize
+	}
+	g.TotalCompressedSize = w.offset - g.FileOffset
 	w.totalRows, w.rows = w.Rows(), 0
-	w.starts = append(w.starts, start)
+	w.groups = append(w.groups, g)
+	w.starts = append(w.starts, g.FileOffset)
 }
 
 // writeChunk writes the pages of c, and empties it.
@@ -134,28 +133,23 @@ func (w *Writer) Close() error {
 
 // writeFooter leaves out an empty mark.
 func (w *Writer) writeFooter(schema *Schema, mark string) error {
-	var elements, footer compact
-	count := schema.root.elements(&elements)
-	footer.structItem(func() {
-		footer.i32(1, 1) // version
-		footer.list(2, thriftStruct, count)
-		footer.buf = append(footer.buf, elements.buf...)
-		footer.i64(3, w.totalRows)
-		footer.list(4, thriftStruct, len(w.starts))
-		footer.buf = append(footer.buf, w.groups.buf...)
-		if mark != "" {
-			footer.list(5, thriftStruct, 1)
-			footer.structItem(func() {
-				footer.string(1, markKey)
-				footer.string(2, mark)
-			})
-		}
-		footer.string(6, createdBy)
-		footer.list(7, thriftStruct, len(schema.leaves))
-		for range schema.leaves {
-			footer.structItem(func() { footer.nested(1, nil) }) // ordered by type
-		}
-	})
-	w.write(append(binary.LittleEndian.AppendUint32(footer.buf, uint32(len(footer.buf))), magic...))
+	footer := format.FileMetaData{
+		Version: 1, Schema: schema.root.appendElements(nil), NumRows: w.totalRows, RowGroups: w.groups, CreatedBy: createdBy,
+		ColumnOrders: slices.Repeat([]format.ColumnOrder{{Value: &format.TypeDefinedOrder{}}}, len(schema.leaves)),
+	}
+	if mark != "" {
+		footer.KeyValueMetadata = []format.KeyValue{{Key: markKey, Value: mark}}
+	}
+	encoded := marshal(&footer)
+	w.write(append(binary.LittleEndian.AppendUint32(encoded, uint32(len(encoded))), magic...))
 	return w.err
+}
+
+// marshal encodes metadata in Thrift's compact protocol.
+func marshal(v any) []byte {
+	encoded, err := thrift.Marshal(new(thrift.CompactProtocol), v)
+	if err != nil {
+		panic(err) // it writes to memory, so only a wrong type fails
+	}
+	return encoded
 }
