@@ -14,7 +14,7 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/runloop"
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/java"
-	"github.com/sluicehq/sluice/actors/sink/internal/refusal"
+	"github.com/sluicehq/sluice/actors/sink/internal/private"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
@@ -141,7 +141,7 @@ func (d *drain) turn(ctx context.Context, i int) error {
 	if err == nil {
 		began := time.Now()
 		err = o.deliver(ctx)
-		if errors.Is(err, refusal.ErrCommitFirst) {
+		if errors.Is(err, private.ErrCommitFirst) {
 			o.commits <- o.cut()
 			o.letters = o.letters[:0]
 			err = o.deliver(ctx)

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/sluicehq/sluice/actors/channel"
-	"github.com/sluicehq/sluice/actors/sink/internal/refusal"
+	"github.com/sluicehq/sluice/actors/sink/internal/private"
 )
 
 // A refused batch grows by lookaheadFactor with each retry, until it reaches one of the limits.
@@ -15,9 +15,9 @@ const (
 )
 
 // lookaheadAfter returns how many events the take after a delivery of l may have, whatever the
-// batch size. It is 0 unless err is a refusal.Ambiguous.
+// batch size. It is 0 unless err is a private.Ambiguous.
 func lookaheadAfter(l *channel.Lease, err error) int {
-	if _, ok := errors.AsType[refusal.Ambiguous](err); !ok {
+	if _, ok := errors.AsType[private.Ambiguous](err); !ok {
 		return 0
 	}
 	if l.Bytes >= lookaheadBytesMax {

@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
-	"github.com/sluicehq/sluice/actors/sink/internal/refusal"
+	"github.com/sluicehq/sluice/actors/sink/internal/private"
 	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/topologies"
 )
 
-var errAllRefused = refusal.Ambiguous{Err: errors.New("status 400")}
+var errAllRefused = private.Ambiguous{Err: errors.New("status 400")}
 
 // needing makes sinks that refuse every batch without the event good, and send the others to accepted.
 func needing(good string, accepted chan<- []string) func(api.Env) (api.Sink, error) {

@@ -53,7 +53,7 @@ func TestImportsGoDownTheLayers(t *testing.T) {
 // actors themselves need. The two java packages drive plugins, which are in no table.
 var notConnectors = []string{
 	"source/internal/batching", "source/internal/csvtext", "source/internal/java", "source/internal/wait",
-	"sink/internal/java", "sink/internal/landed", "sink/internal/private", "sink/internal/refusal", "sink/internal/rewrite",
+	"sink/internal/java", "sink/internal/landed", "sink/internal/private", "sink/internal/rewrite",
 }
 
 func isConnector(pkg string) bool {

@@ -66,7 +66,7 @@ var exemptions = map[string][]string{
 	},
 	"an upper limit of input": {
 		"actors/group Defaults",
-		"actors/sink/internal/httpheader RetryAfterMax",
+		"actors/sink/internal/httpclient RetryAfterMax",
 		"actors/sink/internal/iceberg maxCommitInterval",
 		"actors/txn DefaultConfig",
 		"runtime/internal/adminserver deployWaitMax",

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 )
 
-// overflowBytesMax is how much one halted source may put without waiting for room.
-const overflowBytesMax = 256 << 20
+// OverflowBytesMax is how much one halted source may put without waiting for room.
+const OverflowBytesMax = 256 << 20
 
 type (
 	runKey   struct{}
@@ -56,7 +56,7 @@ func Admit(ctx context.Context, bytes int) (wait context.Context, overflow bool)
 	case s.run.Err() == nil:
 		return s.run, false
 	}
-	return ctx, s.finishing.Err() == nil && s.overflowBytes.Add(int64(bytes)) <= overflowBytesMax && hasMemory()
+	return ctx, s.finishing.Err() == nil && s.overflowBytes.Add(int64(bytes)) <= OverflowBytesMax && hasMemory()
 }
 
 // hasMemory reports whether the live heap is below two thirds of Go's memory limit, which is half

@@ -10,8 +10,8 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/actors/sink/internal/private"
 	"github.com/sluicehq/sluice/actors/sink/internal/probe"
-	"github.com/sluicehq/sluice/actors/sink/internal/refusal"
 	"github.com/sluicehq/sluice/actors/sink/internal/typed"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -108,7 +108,7 @@ func (k *sink) Deliver(ctx context.Context, batch *api.Batch) error {
 		ambiguous := k.settleRefusals(ctx, anyAccepted)
 		err = k.deferredError()
 		if ambiguous && k.eventsChoose() {
-			err = refusal.Ambiguous{Err: err}
+			err = private.Ambiguous{Err: err}
 		}
 	}
 	clear(k.written)

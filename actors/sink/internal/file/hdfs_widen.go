@@ -15,7 +15,6 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/published"
 	"github.com/sluicehq/sluice/actors/sink/internal/private"
-	"github.com/sluicehq/sluice/actors/sink/internal/refusal"
 	"github.com/sluicehq/sluice/actors/sink/internal/rewrite"
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
 	"github.com/sluicehq/sluice/actors/sink/internal/widen"
@@ -163,7 +162,7 @@ func (w *widener) awaitTurn(ctx context.Context, batch *api.Batch) error {
 		case idle:
 			return nil
 		case w.files.needsPending():
-			return refusal.ErrCommitFirst
+			return private.ErrCommitFirst
 		case inMemory && time.Since(since) >= commitPatience && w.files.awaitsCommit():
 			return nil // its files are withheld
 		case failure != nil:

@@ -22,7 +22,6 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/file/local"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/published"
 	"github.com/sluicehq/sluice/actors/sink/internal/private"
-	"github.com/sluicehq/sluice/actors/sink/internal/refusal"
 	"github.com/sluicehq/sluice/actors/sink/internal/rewrite"
 	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -136,7 +135,7 @@ func (l *testLake) restart() {
 // offer delivers a batch as the sink actor does.
 func (l *testLake) offer(batch *api.Batch) error {
 	err := l.sink.Deliver(l.t.Context(), batch)
-	if errors.Is(err, refusal.ErrCommitFirst) {
+	if errors.Is(err, private.ErrCommitFirst) {
 		l.commit(l.t, l.sink)
 		err = l.sink.Deliver(l.t.Context(), batch)
 	}
@@ -224,7 +223,7 @@ func TestWiderFilesAreWithheldWhileNarrowerOnesAwaitTheirCommit(t *testing.T) {
 		deliver(t, l.sink, `{"n":1}`)
 		wide := batchOf(`{"n":0.5}`, `{"n":1.5}`)
 		wide.First = -1
-		if err := l.sink.Deliver(t.Context(), wide); !errors.Is(err, refusal.ErrCommitFirst) {
+		if err := l.sink.Deliver(t.Context(), wide); !errors.Is(err, private.ErrCommitFirst) {
 			t.Fatalf("got %v, want a request to commit", err)
 		}
 		parked := l.sink.(api.Durable).Pending()

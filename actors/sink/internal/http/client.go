@@ -13,7 +13,6 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/httpclient"
-	"github.com/sluicehq/sluice/actors/sink/internal/httpheader"
 	"github.com/sluicehq/sluice/internal/client/stall"
 	"github.com/sluicehq/sluice/internal/encoding/compression"
 	"github.com/sluicehq/sluice/internal/text/servertext"
@@ -82,9 +81,9 @@ func (c *client) post(ctx context.Context, body []byte) (response, error) {
 		c.env.Counters.BytesWrote.Add(int64(len(body)))
 		return r, nil
 	}
-	r.message = servertext.OneLine(httpheader.Hide(string(text), c.header, request.URL))
+	r.message = servertext.OneLine(httpclient.Hide(string(text), c.header, request.URL))
 	r.badRow = r.status == http.StatusInternalServerError && clickHouseBadRow.Match(text)
-	r.retryAfter = httpheader.RetryAfter(answer.Header)
+	r.retryAfter = httpclient.RetryAfter(answer.Header)
 	return r, nil
 }
 

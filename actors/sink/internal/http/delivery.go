@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/sink/internal/refusal"
+	"github.com/sluicehq/sluice/actors/sink/internal/private"
 )
 
 const (
@@ -131,7 +131,7 @@ func (d *delivery) settle(ctx context.Context, body []byte, events []event) erro
 		d.serverWorks = true
 	}
 	if !d.serverWorks {
-		return refusal.Ambiguous{Err: fmt.Errorf("%w; it refuses every event: check endpoint and the format", d.failure(r))}
+		return private.Ambiguous{Err: fmt.Errorf("%w; it refuses every event: check endpoint and the format", d.failure(r))}
 	}
 	return d.settle(ctx, body, events) // the server may have recovered meanwhile
 }

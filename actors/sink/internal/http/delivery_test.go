@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/sink/internal/refusal"
+	"github.com/sluicehq/sluice/actors/sink/internal/private"
 )
 
 func TestRefusedEventsBecomeDeadLettersAndTheOthersArriveOnceInOrder(t *testing.T) {
@@ -337,7 +337,7 @@ func TestAGoodEventSettlesTheStackTraceBeforeItAtOnce(t *testing.T) {
 	for _, lines := range []int{40, 1100} {
 		r, trace := newRig(t, "batchSize", "30"), numbered("bad", lines)
 		r.status = refusing(400)
-		if _, ok := errors.AsType[refusal.Ambiguous](r.deliver(trace...)); !ok {
+		if _, ok := errors.AsType[private.Ambiguous](r.deliver(trace...)); !ok {
 			t.Fatalf("%d refused lines: the sink does not ask for later events", lines)
 		}
 		r.mustDeliver(append(trace, "good")...)

@@ -13,7 +13,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/internal/tlsprops"
 	"github.com/sluicehq/sluice/actors/sink/api"
-	"github.com/sluicehq/sluice/actors/sink/internal/httpheader"
+	"github.com/sluicehq/sluice/actors/sink/internal/httpclient"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -50,7 +50,7 @@ func readHTTPSettings(s topologies.Settings, env api.Env) (httpSettings, error) 
 		endpoint: s.String("endpoint"), contentType: s.String("contentTypeHeader"), accept: s.String("acceptHeader"),
 		connect: s.Duration("connectTimeout"), request: s.Duration("requestTimeout"),
 		rollback: readStatuses(s, "rollback.", "defaultRollback"), backoff: readStatuses(s, "backoff.", "defaultBackoff"),
-		header: httpheader.Read(s), format: readFormat(s), gzip: word(s, "compression") == "gzip",
+		header: httpclient.ReadHeaders(s), format: readFormat(s), gzip: word(s, "compression") == "gzip",
 		batchSize: s.Int("batchSize"), maxBytes: s.Int("maxRequestBytes"),
 	}
 	if !s.Has("contentTypeHeader") {
@@ -61,7 +61,7 @@ func readHTTPSettings(s topologies.Settings, env api.Env) (httpSettings, error) 
 		s.Fail("endpoint", "it must be a URL such as http://host:8080/path")
 		return h, s.Err()
 	}
-	h.shown = httpheader.Shown(u)
+	h.shown = httpclient.Shown(u)
 	if port, err := strconv.Atoi(u.Port()); u.Hostname() == "" || u.Port() != "" && (err != nil || port < 1 || port > 65535) {
 		s.Fail("endpoint", "it needs a host, and a port from 1 to 65535 if it has one")
 	}

@@ -24,7 +24,6 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/snapshot"
 	"github.com/sluicehq/sluice/actors/sink/internal/private"
-	"github.com/sluicehq/sluice/actors/sink/internal/refusal"
 	"github.com/sluicehq/sluice/actors/sink/internal/rewrite"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/schema/datum"
@@ -296,7 +295,7 @@ func (n *node) deliver() error {
 // deliverBatch commits first if the sink asks for that, as its actor does.
 func (n *node) deliverBatch(b *api.Batch) error {
 	err := n.Deliver(n.ctx, b)
-	if !errors.Is(err, refusal.ErrCommitFirst) {
+	if !errors.Is(err, private.ErrCommitFirst) {
 		return err
 	}
 	p, err := n.prepare()

@@ -24,7 +24,6 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/spool"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/upsert"
 	"github.com/sluicehq/sluice/actors/sink/internal/private"
-	"github.com/sluicehq/sluice/actors/sink/internal/refusal"
 	"github.com/sluicehq/sluice/actors/sink/internal/rewrite"
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
 	"github.com/sluicehq/sluice/internal/period"
@@ -180,8 +179,8 @@ func (s *sink) Deliver(ctx context.Context, b *api.Batch) error {
 		s.router.forgetRefusals()
 	}
 	err := s.batch.make(ctx, s.router, b.Views)
-	if errors.Is(err, refusal.ErrCommitFirst) {
-		return refusal.ErrCommitFirst
+	if errors.Is(err, private.ErrCommitFirst) {
+		return private.ErrCommitFirst
 	}
 	if s.noteDelivery(ctx, b, err); err != nil {
 		return err
@@ -209,7 +208,7 @@ func (s *sink) Deliver(ctx context.Context, b *api.Batch) error {
 // widen rewrites a table once it has all rows that were delivered.
 func (s *sink) widen(ctx context.Context, name string, job *table.Widening) error {
 	if len(s.backlog.parts) > 0 {
-		return refusal.ErrCommitFirst
+		return private.ErrCommitFirst
 	}
 	if s.accepted != nil {
 		select {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicehq/sluice/actors/sink/internal/refusal"
+	"github.com/sluicehq/sluice/actors/sink/internal/private"
 )
 
 var refusals = []struct {
@@ -63,7 +63,7 @@ func TestARefusalOfTheOnlyKnownIndexAsksForLaterEvents(t *testing.T) {
 	f := newFake(t)
 	f.set(refusing("app-a", 403, "security_exception", "unauthorized"))
 	err := newSink(t, f.URL, props{"indexName": "app-%{tenant}"}).Deliver(t.Context(), eventOf(t, "first", "tenant", "a"))
-	if _, ok := errors.AsType[refusal.Ambiguous](err); !ok {
+	if _, ok := errors.AsType[private.Ambiguous](err); !ok {
 		t.Errorf("got %v, want a refusal that other tenants' events can settle", err)
 	}
 }

@@ -14,7 +14,6 @@ import (
 
 	"github.com/sluicehq/sluice/actors/internal/otlp"
 	"github.com/sluicehq/sluice/actors/sink/internal/httpclient"
-	"github.com/sluicehq/sluice/actors/sink/internal/httpheader"
 	"github.com/sluicehq/sluice/internal/client/stall"
 	"github.com/sluicehq/sluice/internal/encoding/compression"
 	"github.com/sluicehq/sluice/internal/text/servertext"
@@ -52,9 +51,9 @@ func (c *client) post(ctx context.Context, body []byte) (otlp.Partial, error) {
 	text, _ := io.ReadAll(io.LimitReader(response.Body, responseBytesMax)) // the status counts, whatever follows
 	contentType := response.Header.Get("Content-Type")
 	encoding, notOTLP := otlp.EncodingOf(contentType)
-	failure := &statusError{url: c.shown, code: response.StatusCode, retryAfter: httpheader.RetryAfter(response.Header)}
+	failure := &statusError{url: c.shown, code: response.StatusCode, retryAfter: httpclient.RetryAfter(response.Header)}
 	quote := func(message string) string {
-		return servertext.OneLine(httpheader.Hide(message, c.secrets, request.URL))
+		return servertext.OneLine(httpclient.Hide(message, c.secrets, request.URL))
 	}
 	switch {
 	case strings.HasPrefix(contentType, "text/html"): // a login page or a proxy, also with 200 or 400

@@ -12,7 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/internal/otlp"
 	"github.com/sluicehq/sluice/actors/internal/tlsprops"
-	"github.com/sluicehq/sluice/actors/sink/internal/httpheader"
+	"github.com/sluicehq/sluice/actors/sink/internal/httpclient"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -35,7 +35,7 @@ func readSettings(s topologies.Settings) (c settings, err error) {
 		return strings.EqualFold(strings.TrimSpace(s.String(property)), word)
 	}
 	c = settings{
-		encoding: otlp.Protobuf, gzip: is("compression", "gzip"), header: http.Header{"User-Agent": {"sluice"}}, secrets: httpheader.Read(s), resource: map[string]string{}, maxBytes: s.Int("maxRequestBytes"),
+		encoding: otlp.Protobuf, gzip: is("compression", "gzip"), header: http.Header{"User-Agent": {"sluice"}}, secrets: httpclient.ReadHeaders(s), resource: map[string]string{}, maxBytes: s.Int("maxRequestBytes"),
 		connectTimeout: s.Duration("connectTimeout"), requestTimeout: s.Duration("requestTimeout"),
 	}
 	maps.Copy(c.header, c.secrets)
@@ -52,7 +52,7 @@ func readSettings(s topologies.Settings) (c settings, err error) {
 	if u == nil {
 		return c, s.Err()
 	}
-	c.url, c.shown = u.String(), httpheader.Shown(u)
+	c.url, c.shown = u.String(), httpclient.Shown(u)
 	if u.Scheme == "https" {
 		if c.tls, err = tlsprops.MutualHTTPS(s); err != nil {
 			return c, err

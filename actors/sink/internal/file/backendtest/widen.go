@@ -17,7 +17,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/published"
-	"github.com/sluicehq/sluice/actors/sink/internal/refusal"
+	"github.com/sluicehq/sluice/actors/sink/internal/private"
 	"github.com/sluicehq/sluice/internal/testing/parquettest"
 )
 
@@ -157,7 +157,7 @@ func (c *topicChannel) widen(ctx context.Context, p *process, portable bool) (er
 		return err
 	}
 	for i := 0; i < len(records) && err == nil; i++ {
-		if err = deliver(ctx, s.(api.Durable), records[i:i+1], 1, commit); errors.Is(err, refusal.ErrCommitFirst) {
+		if err = deliver(ctx, s.(api.Durable), records[i:i+1], 1, commit); errors.Is(err, private.ErrCommitFirst) {
 			err = errors.New("the sink asks for a commit, and nothing is pending")
 		}
 	}

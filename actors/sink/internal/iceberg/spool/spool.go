@@ -59,8 +59,8 @@ func (f *File) Write(p []byte) (int, error) {
 }
 
 const (
-	// bufferBytes stay in memory, so a slow topic never touches the disk.
-	bufferBytes = 1 << 20
+	// BufferBytes stay in memory, so a slow topic never touches the disk.
+	BufferBytes = 1 << 20
 	// windowBytes are read at once while reads follow each other.
 	windowBytes = 256 << 10
 )
@@ -94,7 +94,7 @@ func (l *Log) Err() error { return l.err }
 func (l *Log) Append(p []byte) Extent {
 	at := Extent{l.Size(), int64(len(p))}
 	l.buffer = append(l.buffer, p...)
-	if len(l.buffer) >= bufferBytes {
+	if len(l.buffer) >= BufferBytes {
 		if err := l.flush(); err != nil {
 			l.err = fmt.Errorf("spool rows in %s: %w", l.dir.Path, err)
 		}

@@ -1,4 +1,5 @@
-// Package tabletest gives tests an Iceberg table in a directory.
+// Package tabletest gives tests an Iceberg table in a directory. The tests of datafile, snapshot,
+// spool and storage are here too, so that Iceberg is linked once for all of them.
 package tabletest
 
 import (

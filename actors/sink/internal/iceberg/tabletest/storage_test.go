@@ -1,4 +1,4 @@
-package storage_test
+package tabletest_test
 
 import (
 	"bytes"
@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-func must(t *testing.T, err error) {
+func noError(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -85,7 +85,7 @@ func TestEveryStoreKeepsTheContract(t *testing.T) {
 func checkReadsAndWrites(t *testing.T, files storage.Files, dir string) {
 	ctx := t.Context()
 	list := func() (names []string) {
-		must(t, files.List(ctx, dir, func(name string) error { names = append(names, name); return nil }))
+		noError(t, files.List(ctx, dir, func(name string) error { names = append(names, name); return nil }))
 		return slices.Sorted(slices.Values(names))
 	}
 	if _, err := files.ReadAll(ctx, dir+"/f"); !errors.Is(err, fs.ErrNotExist) || list() != nil {
@@ -93,27 +93,27 @@ func checkReadsAndWrites(t *testing.T, files storage.Files, dir string) {
 	}
 	large := strings.Repeat("0123456789", 30_000)
 	for range 2 {
-		must(t, files.Create(ctx, dir+"/f", section(large)))
+		noError(t, files.Create(ctx, dir+"/f", section(large)))
 	}
-	must(t, files.Create(ctx, dir+"/below/g", section("x")))
+	noError(t, files.Create(ctx, dir+"/below/g", section("x")))
 	for _, content := range []string{"1", "", "22"} {
-		must(t, files.Replace(ctx, dir+"/hint", []byte(content)))
+		noError(t, files.Replace(ctx, dir+"/hint", []byte(content)))
 		if got, err := files.ReadAll(ctx, dir+"/hint"); err != nil || string(got) != content {
 			t.Errorf("replaced by %q: read %q, %v", content, got, err)
 		}
 	}
 	f, err := files.Open(ctx, dir+"/f", int64(len(large)))
-	must(t, err)
+	noError(t, err)
 	got := make([]byte, 5)
 	if n, err := f.ReadAt(got, int64(len(large))-3); err != io.EOF || string(got[:n]) != "789" {
 		t.Errorf("read beyond the end: %q, %v", got[:n], err)
 	}
-	must(t, f.Close())
+	noError(t, f.Close())
 	if names := list(); !slices.Equal(names, []string{"f", "hint"}) {
 		t.Errorf("listed %q, want f and hint", names)
 	}
 	for range 2 {
-		must(t, files.Delete(ctx, dir+"/f"))
+		noError(t, files.Delete(ctx, dir+"/f"))
 	}
 	if names := list(); len(names) != 1 {
 		t.Errorf("listed %q after deleting f", names)
@@ -125,7 +125,7 @@ func checkOneWriterWins(t *testing.T, files storage.Files, dir string) {
 		return files.CreateExclusive(t.Context(), dir+"/v1", []byte{writer})
 	})
 	content, err := files.ReadAll(t.Context(), dir+"/v1")
-	must(t, err)
+	noError(t, err)
 	for i, err := range errs {
 		if won := content[0] == byte('a'+i); won && err != nil || !won && !errors.Is(err, fs.ErrExist) {
 			t.Errorf("writer %c got %v, and the file has %s", 'a'+i, err, content)
@@ -153,7 +153,7 @@ func TestALostAnswerIsNoConflict(t *testing.T) {
 		t.Errorf("the file cannot be read back: got %v, want an unknown outcome", err)
 	}
 	readable.Store(true)
-	must(t, files.CreateExclusive(t.Context(), "s3://lake/v2", []byte("ours")))
+	noError(t, files.CreateExclusive(t.Context(), "s3://lake/v2", []byte("ours")))
 }
 
 func TestVendedKeysReplaceTheNodesOwn(t *testing.T) {
@@ -170,7 +170,7 @@ func TestVendedKeysReplaceTheNodesOwn(t *testing.T) {
 	})
 	for i := range 70 { // more than the clients that are kept
 		key := fmt.Sprint("f", i)
-		must(t, files.Create(t.Context(), "s3://lake/"+key, section("x")))
+		noError(t, files.Create(t.Context(), "s3://lake/"+key, section("x")))
 		if h := server.Header(key); h.Get("X-Amz-Security-Token") != token || !strings.Contains(h.Get("Authorization"), "/eu-north-1/") {
 			t.Fatalf("with the token %q the request has %v", token, h)
 		}
@@ -182,11 +182,11 @@ func TestLocalFilesFollowTheUmaskAndLoseHadoopsChecksum(t *testing.T) {
 	defer syscall.Umask(syscall.Umask(0o002))
 	dir := t.TempDir() + "/metadata"
 	files := open(t, storage.Options{}).Files(nil)
-	must(t, files.CreateExclusive(t.Context(), dir+"/v1", nil))
-	must(t, os.WriteFile(dir+"/.hint.crc", nil, 0o600))
-	must(t, files.Replace(t.Context(), dir+"/hint", nil))
+	noError(t, files.CreateExclusive(t.Context(), dir+"/v1", nil))
+	noError(t, os.WriteFile(dir+"/.hint.crc", nil, 0o600))
+	noError(t, files.Replace(t.Context(), dir+"/hint", nil))
 	var modes bytes.Buffer
-	must(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, _ error) error {
+	noError(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, _ error) error {
 		info, err := entry.Info()
 		fmt.Fprintf(&modes, "%s %o, ", name, info.Mode().Perm())
 		return err
@@ -199,7 +199,7 @@ func TestLocalFilesFollowTheUmaskAndLoseHadoopsChecksum(t *testing.T) {
 func TestConfinedFilesStayInTheirDirectories(t *testing.T) {
 	root := t.TempDir()
 	files := open(t, storage.Options{Confined: true, LocalDirs: []string{"", "a-name", "file://" + root + "/lake"}}).Files(nil)
-	must(t, files.Replace(t.Context(), root+"/lake/t/f", nil))
+	noError(t, files.Replace(t.Context(), root+"/lake/t/f", nil))
 	for _, location := range []string{"/f", "/lake2/f", "/lake/../f"} {
 		if err := files.Replace(t.Context(), "file:"+root+location, nil); err == nil {
 			t.Errorf("%s was written", location)

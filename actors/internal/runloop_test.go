@@ -1,4 +1,4 @@
-package runloop_test
+package internal_test
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package thriftsasl
+package internal_test
 
 import (
 	"bytes"
@@ -6,6 +6,8 @@ import (
 	"io"
 	"strings"
 	"testing"
+
+	"github.com/sluicehq/sluice/actors/internal/thriftsasl"
 )
 
 // script answers "final" with done, "bad" with an error, and anything else with more.
@@ -50,9 +52,9 @@ func TestNegotiation(t *testing.T) {
 		var sent bytes.Buffer
 		var err error
 		if conn := (pipe{strings.NewReader(c.received), &sent}); c.server {
-			err = Accept(conn, new(script), 0)
+			err = thriftsasl.Accept(conn, new(script), 0)
 		} else {
-			err = Open(conn, new(script), []byte("r"))
+			err = thriftsasl.Open(conn, new(script), []byte("r"))
 		}
 		if sent.String() != c.sent || (err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err) {
 			t.Errorf("after %q: sent %q, %v; want %q, %s", c.received, &sent, err, c.sent, c.err)
@@ -65,8 +67,8 @@ func FuzzNegotiation(f *testing.F) {
 	f.Add(more + final + complete)
 	f.Fuzz(func(t *testing.T, received string) {
 		var server, client script
-		if Accept(pipe{strings.NewReader(received), io.Discard}, &server, 0) == nil && !server.finished ||
-			Open(pipe{strings.NewReader(received), io.Discard}, &client, nil) == nil && !client.finished {
+		if thriftsasl.Accept(pipe{strings.NewReader(received), io.Discard}, &server, 0) == nil && !server.finished ||
+			thriftsasl.Open(pipe{strings.NewReader(received), io.Discard}, &client, nil) == nil && !client.finished {
 			t.Fatal("the negotiation succeeded before the mechanism did")
 		}
 	})

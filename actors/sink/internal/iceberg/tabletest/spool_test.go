@@ -1,4 +1,4 @@
-package spool
+package tabletest_test
 
 import (
 	"bytes"
@@ -6,14 +6,16 @@ import (
 	"math/rand/v2"
 	"os"
 	"testing"
+
+	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/spool"
 )
 
 func TestALogReturnsWhatWasAppendedAndLeavesNoFile(t *testing.T) {
-	dir := Dir{Path: t.TempDir()}
+	dir := spool.Dir{Path: t.TempDir()}
 	log := dir.NewLog()
 	defer log.Close()
 	content := func(i int) []byte { return bytes.Repeat([]byte{byte(i)}, i*i%400_000) }
-	var extents []Extent
+	var extents []spool.Extent
 	for i := range 700 {
 		extents = append(extents, log.Append(content(i)))
 	}
@@ -33,9 +35,9 @@ func TestALogReturnsWhatWasAppendedAndLeavesNoFile(t *testing.T) {
 
 func TestALogOnAFullDiskReturnsNothing(t *testing.T) {
 	full := errors.New("the disk is full")
-	log := Dir{Path: t.TempDir(), Admit: func(int) error { return full }}.NewLog()
+	log := spool.Dir{Path: t.TempDir(), Admit: func(int) error { return full }}.NewLog()
 	defer log.Close()
-	log.Append(make([]byte, bufferBytes))
+	log.Append(make([]byte, spool.BufferBytes))
 	if _, err := log.Read(log.Append([]byte("later"))); !errors.Is(err, full) || !errors.Is(log.Err(), full) {
 		t.Fatalf("Read returned %v", err)
 	}

@@ -1,4 +1,4 @@
-package clientstats_test
+package internal_test
 
 import (
 	"fmt"

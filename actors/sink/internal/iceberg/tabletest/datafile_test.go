@@ -1,4 +1,4 @@
-package datafile_test
+package tabletest_test
 
 import (
 	"bytes"

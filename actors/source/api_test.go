@@ -1,4 +1,4 @@
-package api_test
+package source_test
 
 import (
 	"context"

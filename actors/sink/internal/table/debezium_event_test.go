@@ -1,9 +1,10 @@
-package debezium
+package table_test
 
 import (
 	"errors"
 	"testing"
 
+	"github.com/sluicehq/sluice/actors/sink/internal/debezium"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 
@@ -19,15 +20,15 @@ func TestOnlyAChangeEventHasARow(t *testing.T) {
 		{event: `{"op":"u","source":{},"before":{"id":1},"after":{"id":2}}`, row: `{"id":2}`},
 		{event: `{"op":"d","source":{},"before":{"id":1},"after":null}`, row: `{"id":1}`},
 		{event: `{"op":"t","source":{}}`, row: `{}`},
-		{event: `{"op":"m","source":{},"message":{}}`, err: ErrNoEvent},
-		{event: `{"op":"c","source":{},"after":"{}"}`, err: ErrNoEvent},
-		{event: `{"op":"add","source":{},"after":{}}`, err: ErrNoEvent},
-		{event: `{"op":"c","after":{}}`, err: ErrNoEvent},
-		{event: `[]`, err: ErrNoEvent},
-		{event: `{"schema":{},"payload":{}}`, err: ErrWrapped},
+		{event: `{"op":"m","source":{},"message":{}}`, err: debezium.ErrNoEvent},
+		{event: `{"op":"c","source":{},"after":"{}"}`, err: debezium.ErrNoEvent},
+		{event: `{"op":"add","source":{},"after":{}}`, err: debezium.ErrNoEvent},
+		{event: `{"op":"c","after":{}}`, err: debezium.ErrNoEvent},
+		{event: `[]`, err: debezium.ErrNoEvent},
+		{event: `{"schema":{},"payload":{}}`, err: debezium.ErrWrapped},
 	} {
 		var row datum.Value
-		e, err := Open(plain(c.event))
+		e, err := debezium.Open(plain(c.event))
 		if err == nil {
 			row, err = e.Row()
 		}
@@ -51,7 +52,7 @@ func TestThePositionFollowsTheDatabasesLog(t *testing.T) {
 		`"change_lsn":"00000027:00000758:0005:00"`:                                    0,
 		`"change_lsn":"NULL"`:                                                         0,
 	} {
-		if ms, got := (Source{plain(`{"ts_ms":1,` + source + `}`)}).Position(); ms != 1 || got != want {
+		if ms, got := (debezium.Source{plain(`{"ts_ms":1,` + source + `}`)}).Position(); ms != 1 || got != want {
 			t.Errorf("%s is at %d ms and position %d, want 1 and %d", source, ms, got, want)
 		}
 	}
@@ -64,7 +65,7 @@ func TestEachSourceTableHasItsOwnName(t *testing.T) {
 		`{"name":"v","db":"","keyspace":"shop","table":"orders","shard":"-8"}`: `v.shop.orders.-8`,
 		`{"name":"eu","db":"shop","table":null}`:                               ``,
 	} {
-		if got := (Source{plain(source)}).AppendTable(nil); string(got) != want {
+		if got := (debezium.Source{plain(source)}).AppendTable(nil); string(got) != want {
 			t.Errorf("the table of %s is %s, want %s", source, got, want)
 		}
 	}

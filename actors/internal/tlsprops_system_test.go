@@ -1,4 +1,4 @@
-package tlsprops_test
+package internal_test
 
 import (
 	"maps"
@@ -11,7 +11,7 @@ import (
 )
 
 func TestSystemPropertiesComeBehindAComponentsOwnAndBeforeTheEnvironment(t *testing.T) {
-	const keystores = "../../source/testdata/keystores/"
+	const keystores = "../source/testdata/keystores/"
 	t.Setenv("FLUME_SSL_KEYSTORE_PATH", keystores+"missing")
 	t.Setenv("FLUME_SSL_KEYSTORE_PASSWORD", "another")
 	system := map[string]string{"javax.net.ssl.keyStore": keystores + "java.p12", "javax.net.ssl.keyStorePassword": "changeit", "javax.net.ssl.trustStore": "a client's"}

@@ -1,4 +1,4 @@
-package linger_test
+package internal_test
 
 import (
 	"testing"

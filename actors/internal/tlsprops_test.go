@@ -1,4 +1,4 @@
-package tlsprops_test
+package internal_test
 
 import (
 	"crypto/ed25519"
