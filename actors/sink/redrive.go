@@ -1,16 +1,21 @@
 package sink
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/internal/topicreader"
 	"github.com/sluicehq/sluice/actors/sink/internal/rewrite"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/deadletter"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // Redrive is for sluice. It has a sink behind a topic channel deliver letters, and returns when they
@@ -92,4 +97,125 @@ func (in *redriveInbox) await(ctx context.Context, wait func(context.Context)) {
 	if len(in.batches) == 0 {
 		wait(ctx)
 	}
+}
+
+// redriveTurn is how long a batch of letters may keep the topic's records waiting.
+const redriveTurn = 10 * time.Second
+
+// redriveBatch is dead letters on their way through a sink behind a topic channel. It belongs to
+// the run from when it is submitted until committed is closed.
+type redriveBatch struct {
+	ctx       context.Context // of the caller
+	letters   []deadletter.Letter
+	ids       []recordID
+	outcomes  []deadletter.Outcome
+	chosen    map[recordID]int // the letter that stands for its copies
+	committed chan struct{}
+
+	waiting []int // letters to offer, by partition
+	leased  int   // of waiting
+	until   time.Time
+}
+
+// newRedriveBatch offers one letter of each record that is ready: the one that was edited last.
+func newRedriveBatch(ctx context.Context, letters []deadletter.Letter, ids []recordID, ready func(recordID) bool) *redriveBatch {
+	b := &redriveBatch{
+		ctx: ctx, letters: letters, ids: ids, outcomes: make([]deadletter.Outcome, len(letters)),
+		chosen: map[recordID]int{}, committed: make(chan struct{}),
+	}
+	for i, id := range ids {
+		if other, seen := b.chosen[id]; !seen || letters[i].Edited.After(letters[other].Edited) {
+			b.chosen[id] = i
+		}
+	}
+	for i, id := range ids {
+		if b.chosen[id] == i && ready(id) {
+			b.waiting = append(b.waiting, i)
+		}
+	}
+	slices.SortStableFunc(b.waiting, func(i, j int) int { return cmp.Compare(ids[i].partition, ids[j].partition) })
+	return b
+}
+
+// begin leaves out what has landed.
+func (b *redriveBatch) begin(now time.Time, landed func(recordID) bool) {
+	b.until = now.Add(redriveTurn)
+	b.waiting = slices.DeleteFunc(b.waiting, func(i int) bool {
+		if landed(b.ids[i]) {
+			b.outcomes[i].Status = deadletter.Duplicate
+		}
+		return b.outcomes[i].Status == deadletter.Duplicate
+	})
+}
+
+// over reports whether only the commit is left to do.
+func (b *redriveBatch) over(now time.Time) bool {
+	return b.leased == 0 && (len(b.waiting) == 0 || now.After(b.until) || b.ctx.Err() != nil)
+}
+
+// lease returns the next letters of one partition. marked adds the header by which a destination
+// can drop repeats.
+func (b *redriveBatch) lease(limit int, marked bool) *channel.Lease {
+	first := b.ids[b.waiting[0]]
+	l := &channel.Lease{First: record.Offset(first.offset), Origin: rewrite.LettersOrigin + first.partition}
+	// A path takes the time of reading if a record has no valid one.
+	read := b.letters[b.waiting[0]].Time
+	slab := record.NewSlab(0)
+	defer slab.Release()
+	slab.SetTime(read.UnixMilli())
+	for n, i := range b.waiting[:min(limit, len(b.waiting))] {
+		letter := &b.letters[i]
+		if b.ids[i].partition != first.partition || letter.Time.Unix()/60 != read.Unix()/60 {
+			break
+		}
+		slab.Append(letter.Body)
+		for _, key := range slices.Sorted(maps.Keys(letter.Headers)) {
+			slab.SetHeader(n, key, letter.Header(key))
+		}
+		if marked {
+			slab.SetHeader(n, deadletter.RedriveHeader, letter.RedriveMark())
+		}
+		slab.Retain()
+		l.Views = append(l.Views, record.View{Slab: slab, First: n, Count: 1})
+		l.Places = append(l.Places, record.Offset(b.ids[i].offset))
+		l.Records++
+		l.Bytes += len(letter.Body)
+	}
+	b.leased = l.Records
+	return l
+}
+
+// failed notes that the sink has made a dead letter of event n of the lease.
+func (b *redriveBatch) failed(n int, again *deadletter.Letter) {
+	b.outcomes[b.waiting[n]] = deadletter.Outcome{Status: deadletter.Failed, Code: again.Code, Reason: again.Reason}
+}
+
+// rollBack ends the lease, of which nothing counts.
+func (b *redriveBatch) rollBack() {
+	for _, i := range b.waiting[:b.leased] {
+		b.outcomes[i] = deadletter.Outcome{}
+	}
+	b.leased = 0
+}
+
+// delivered ends the lease, and returns its records that have not failed.
+func (b *redriveBatch) delivered() (ids []recordID) {
+	for _, i := range b.waiting[:b.leased] {
+		if b.outcomes[i].Status == deadletter.Pending {
+			b.outcomes[i].Status = deadletter.Delivered
+			ids = append(ids, b.ids[i])
+		}
+	}
+	b.waiting, b.leased = b.waiting[b.leased:], 0
+	return ids
+}
+
+// result has an outcome for each letter.
+func (b *redriveBatch) result() []deadletter.Outcome {
+	for i, id := range b.ids {
+		if chosen := b.chosen[id]; chosen != i && b.outcomes[chosen].Status != deadletter.Pending {
+			b.outcomes[i].Status = deadletter.Duplicate
+		}
+	}
+	return b.outcomes
 }

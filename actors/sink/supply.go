@@ -5,9 +5,11 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/channel"
+	"github.com/sluicehq/sluice/actors/internal/checkpoint"
 	"github.com/sluicehq/sluice/actors/internal/topicreader"
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/internal/ask"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // supply is where one run of a sink takes its records and commits them with its state.
@@ -72,3 +74,58 @@ func (q *queueSupply) commit(asker *ask.Asker, p uncommitted, state api.State) e
 	defer cancel()
 	return q.member.Channel.Commit(ctx, asker, p.message(q.spec.keys(q.member.StateName(), state)))
 }
+
+// checkpoints is the checkpoint.Channel of one run.
+type checkpoints struct {
+	*topicSupply
+	run context.Context
+}
+
+func checkpointsOf(run context.Context, s supply) checkpoint.Channel {
+	if t, ok := s.(*letterSupply); ok {
+		return checkpoints{t.topicSupply, run}
+	}
+	return nil
+}
+
+// attachTries bounds the race with a cluster that still writes to the lake.
+const attachTries = 3
+
+func (c checkpoints) Attach(lake checkpoint.Lake) (map[string][]byte, error) {
+	for range attachTries {
+		outdated, err := c.session.Attach(c.run, lake)
+		if err != nil {
+			return nil, err
+		}
+		if !outdated {
+			return c.session.State(), nil
+		}
+		c.unwatch()
+		c.session.Close()
+		c.session = nil
+		if _, err := c.state(c.run); err != nil {
+			return nil, err
+		}
+	}
+	return nil, checkpoint.ErrConflict
+}
+
+func (c checkpoints) Check() error { return c.session.Check() }
+
+func (c checkpoints) Flush(ctx context.Context) error { return c.session.Flush(ctx) }
+
+func (c checkpoints) Recent(ctx context.Context, each func(*record.Slab, int)) (bool, error) {
+	return c.session.Recent(ctx, each)
+}
+
+func (c checkpoints) Topics() []string { return c.session.Topics() }
+
+func (c checkpoints) Compacted(ctx context.Context, topic string) (bool, error) {
+	return c.session.Compacted(ctx, topic)
+}
+
+func (c checkpoints) Sample(ctx context.Context, topic string, places int, each func(*record.Slab, int)) error {
+	return c.session.Sample(ctx, topic, places, each)
+}
+
+func (c checkpoints) Run() context.Context { return c.run }

@@ -9,12 +9,16 @@
 package topicreader
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/actors/internal/checkpoint"
@@ -138,4 +142,27 @@ func (r *Reader) noteStateGap(offset int64) {
 	r.update(func(s *Stats) {
 		s.Skipped = fmt.Sprintf("state topic %s has lost an entry before offset %d; %s", r.cfg.StateTopic, offset, outcome)
 	})
+}
+
+// Topics is for checkpoint.Topics.
+func (s *Session) Topics() (names []string) {
+	for _, from := range s.slots.Load().sources {
+		names = append(names, from.topic)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// Compacted is for checkpoint.Topics.
+func (s *Session) Compacted(ctx context.Context, topic string) (bool, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, errTimeout)
+	defer cancel()
+	all, err := kadm.NewClient(s.client).DescribeTopicConfigs(ctx, topic)
+	if err != nil {
+		return false, err
+	}
+	described, err := all.On(topic, func(c *kadm.ResourceConfig) error { return c.Err })
+	return slices.ContainsFunc(described.Configs, func(c kadm.Config) bool {
+		return c.Key == "cleanup.policy" && strings.Contains(c.MaybeValue(), "compact")
+	}), err
 }

@@ -8,9 +8,12 @@ package api
 import (
 	"context"
 	"log/slog"
+	"runtime/debug"
+	"sync"
 	"sync/atomic"
 
 	"github.com/sluicehq/sluice/actors/internal/puterr"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
@@ -113,4 +116,62 @@ type Counters struct {
 	// input that was cut to a limit, Lost events known to be lost by a source
 	// that cannot read again (udp, exec).
 	Malformed, Truncated, Lost atomic.Int64
+}
+
+// ReadyWaiter is a Source that needs time to start, for example to bind a port.
+// A deployment waits for it. Any other source is ready as soon as it is made.
+type ReadyWaiter interface {
+	// WaitReady returns nil once Run has got past what can fail its start, or
+	// ctx's error. It is called concurrently with Run.
+	WaitReady(ctx context.Context) error
+}
+
+// Readiness implements [ReadyWaiter] for a source that embeds it. The zero value
+// is not ready. It is safe for concurrent use.
+type Readiness struct {
+	create, set sync.Once
+	ready       chan struct{}
+}
+
+func (r *Readiness) signal() chan struct{} {
+	r.create.Do(func() { r.ready = make(chan struct{}) })
+	return r.ready
+}
+
+// SetReady ends all waits. Further calls do nothing.
+func (r *Readiness) SetReady() { r.set.Do(func() { close(r.signal()) }) }
+
+// WaitReady returns nil once SetReady has been called, or ctx's error.
+func (r *Readiness) WaitReady(ctx context.Context) error {
+	return task.Wait(ctx, r.signal())
+}
+
+type panicHandlerKey struct{}
+
+// Recover is deferred by every goroutine that a source starts, with Run's ctx or
+// one derived from it:
+//
+//	go func() {
+//		defer api.Recover(ctx)
+//		…
+//	}()
+//
+// A panic there then cancels ctx and restarts the source, as a panic in Run
+// does, and does not end the process.
+func Recover(ctx context.Context) {
+	value := recover()
+	if value == nil {
+		return
+	}
+	handle, ok := ctx.Value(panicHandlerKey{}).(func(any, []byte))
+	if !ok {
+		panic(value) // nobody would hear of it
+	}
+	handle(value, debug.Stack())
+}
+
+// WithPanicHandler returns a context under which [Recover] calls handle. It is for
+// whoever calls Run: the source actor, or a test. Without it Recover panics again.
+func WithPanicHandler(ctx context.Context, handle func(value any, stack []byte)) context.Context {
+	return context.WithValue(ctx, panicHandlerKey{}, handle)
 }

@@ -1,7 +1,9 @@
 package rename
 
 import (
+	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -153,4 +155,138 @@ func (m componentMatch) sharesSink(old, next *Component) bool {
 func (m componentMatch) sameDestination(old, next *Component) bool {
 	sinks := m.before.beside(old, kinds.Sink)
 	return len(sinks) == 0 || overlap(endpointsOf(sinks), endpointsOf(m.after.beside(next, kinds.Sink)))
+}
+
+// rule reports whether next may be the successor of old.
+type rule[E entry] func(old, next E) bool
+
+// pairing finds the predecessors of next. Each entry is in at most one pair.
+type pairing[E entry] struct {
+	next     []E
+	from, to map[E]E
+}
+
+func newPairing[E entry](next []E) *pairing[E] {
+	return &pairing[E]{next: next, from: map[E]E{}, to: map[E]E{}}
+}
+
+// apply pairs entries by the strongest rule that decides anything, until none does. A pair may
+// settle what a stronger rule has left open.
+func (p *pairing[E]) apply(rules ...func() bool) {
+	for i := 0; i < len(rules); i++ {
+		if rules[i]() {
+			i = -1
+		}
+	}
+}
+
+// among returns a step for apply, which pairs those that are each other's only candidate by r.
+func (p *pairing[E]) among(olds []E, r rule[E]) func() bool {
+	return func() (paired bool) {
+		candidates, claims := map[E][]E{}, map[E]int{}
+		free := p.unfollowed(olds)
+		for _, n := range p.unpaired() {
+			for _, o := range free {
+				if r(o, n) {
+					candidates[n] = append(candidates[n], o)
+					claims[o]++
+				}
+			}
+		}
+		for n, olds := range candidates {
+			if o := olds[0]; len(olds) == 1 && claims[o] == 1 {
+				p.from[n], p.to[o], paired = o, n, true
+			}
+		}
+		return paired
+	}
+}
+
+// unpaired are those of next without a predecessor.
+func (p *pairing[E]) unpaired() []E {
+	return filter(p.next, func(n E) bool {
+		_, paired := p.from[n]
+		return !paired
+	})
+}
+
+// unfollowed are those of olds without a successor.
+func (p *pairing[E]) unfollowed(olds []E) []E {
+	return filter(olds, func(o E) bool {
+		_, paired := p.to[o]
+		return !paired
+	})
+}
+
+// all is the rule that each of rules holds.
+func all[E entry](rules ...rule[E]) rule[E] {
+	return func(old, next E) bool {
+		for _, r := range rules {
+			if !r(old, next) {
+				return false
+			}
+		}
+		return true
+	}
+}
+
+func sameName[E entry](old, next E) bool { return old.entry().Name == next.entry().Name }
+
+// sameID holds only where the cluster has chosen the ID of next.
+func sameID[E entry](old, next E) bool { return old.entry().ID == next.entry().ID }
+
+// hadName holds if old lost the name of next to another.
+func hadName[E entry](old, next E) bool {
+	return strings.HasPrefix(old.entry().Name, next.entry().Name+displacedSuffix)
+}
+
+// graph is how the present components of an agent connect.
+type graph struct {
+	// neighbours are the channels of a source or sink, and the sources and sinks of a channel.
+	neighbours map[*Component][]*Component
+	// shape is a hash of a component's settings and those around it, without any name.
+	shape map[*Component]string
+}
+
+func newGraph(a *Agent) graph {
+	g := graph{map[*Component][]*Component{}, map[*Component]string{}}
+	ends := slices.Concat(a.present(kinds.Source), a.present(kinds.Sink))
+	for _, channel := range a.present(kinds.Channel) {
+		var around []string
+		for _, end := range ends {
+			if slices.Contains(end.Channels, cmp.Or(channel.State, channel.Name)) {
+				g.neighbours[end] = append(g.neighbours[end], channel)
+				g.neighbours[channel] = append(g.neighbours[channel], end)
+				around = append(around, string(end.Category)+end.Settings)
+			}
+		}
+		g.shape[channel] = hashWith(channel.Settings, around)
+	}
+	for _, end := range ends {
+		var around []string
+		for _, channel := range g.neighbours[end] {
+			around = append(around, g.shape[channel])
+		}
+		g.shape[end] = hashWith(string(end.Category)+end.Settings, around)
+	}
+	return g
+}
+
+// hashWith ignores the order of others.
+func hashWith(own string, others []string) string {
+	return hash(own, hash(slices.Sorted(slices.Values(others))...))
+}
+
+// beside returns the neighbours of c in a category.
+func (g graph) beside(c *Component, category kinds.Category) []*Component {
+	return filter(g.neighbours[c], func(n *Component) bool { return n.Category == category })
+}
+
+// endpointsOf returns the endpoints of all components, sorted.
+func endpointsOf(components []*Component) (all []string) {
+	for _, c := range components {
+		all = append(all, c.Endpoints...)
+	}
+	slices.Sort(all)
+	return all
 }

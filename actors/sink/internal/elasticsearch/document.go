@@ -2,11 +2,23 @@ package elasticsearch
 
 import (
 	"bytes"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/binary"
 	"encoding/json"
+	"errors"
+	"fmt"
+	"hash"
+	"strings"
 	"time"
 	"unicode/utf8"
 
+	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/actors/sink/internal/escape"
+	"github.com/sluicehq/sluice/actors/sink/internal/typed"
 	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/topologies"
 )
 
 // serializer appends the document of record i, whose time is at, as one line of JSON.
@@ -99,4 +111,141 @@ func appendString[T string | []byte](dst []byte, text T) []byte {
 		}
 	}
 	return append(dst, '"')
+}
+
+// docID is a document's id, sent as base64url:
+//
+//	12 bytes  hash of the channel's origin
+//	 8 bytes  position in the channel
+//	10 bytes  hash of the event; if it has no timestamp header, also of the time it was read
+//
+// The last part separates events at a position that is used twice, as after a restored
+// backup. The layout is stored data: changing it duplicates what is retried across an upgrade.
+type docID [30]byte
+
+const (
+	idPosition = 12
+	idContent  = 20
+)
+
+// idMaker numbers the events of a batch.
+type idMaker struct {
+	agent string
+	nonce string // the origin of batches that have no positions
+	count uint64 // their events so far
+
+	origin   [sha256.Size]byte
+	position uint64
+	content  hash.Hash
+	scratch  []byte
+}
+
+func newIDMaker(agent string) idMaker {
+	return idMaker{agent: agent, nonce: rand.Text(), content: sha256.New()}
+}
+
+// seek moves to the first event of a view.
+func (m *idMaker) seek(batch *api.Batch, view int) {
+	origin := batch.Origin
+	switch {
+	case origin != "" && batch.Places != nil:
+		m.position = uint64(batch.Places[view])
+	case batch.First >= 0:
+		m.position = uint64(batch.Place(view))
+	default:
+		origin, m.position = m.nonce, m.count
+		m.count += uint64(batch.Views[view].Count)
+	}
+	if origin == "" { // a caller other than the node
+		origin = m.agent + "\x00" + batch.Channel
+	}
+	m.origin = sha256.Sum256([]byte(origin))
+}
+
+// next returns the id of record i, which is at the current position, and advances.
+func (m *idMaker) next(s *record.Slab, i int) (id docID) {
+	// A sum, because headers may be in another order when they are read back from disk.
+	var headers uint64
+	for name, value := range s.Headers(i) {
+		m.scratch = append(append(append(m.scratch[:0], name...), 0), value...)
+		sum := sha256.Sum256(m.scratch)
+		headers += binary.BigEndian.Uint64(sum[:])
+	}
+	// A topic's records always have that header, and a new read time with each fetch.
+	var read int64
+	if _, stamped := s.Header(i, escape.TimestampHeader); !stamped {
+		read = s.Time()
+	}
+	m.scratch = binary.BigEndian.AppendUint64(m.scratch[:0], uint64(read))
+	m.scratch = binary.BigEndian.AppendUint64(m.scratch, headers)
+	m.content.Reset()
+	_, _ = m.content.Write(m.scratch)
+	_, _ = m.content.Write(s.Body(i))
+	m.scratch = m.content.Sum(m.scratch[:0])
+
+	copy(id[:idPosition], m.origin[:])
+	binary.BigEndian.PutUint64(id[idPosition:], m.position)
+	copy(id[idContent:], m.scratch)
+	m.position++
+	return id
+}
+
+// idBytesMax is the server's limit. A longer id fails the whole request.
+const idBytesMax = 512
+
+// recordSettings make an index follow a topic: a document for each key, made of its value.
+type recordSettings struct {
+	bodyOnly, byKey bool
+	tombstones      string
+}
+
+func readRecordSettings(s topologies.Settings, create bool) recordSettings {
+	r := recordSettings{strings.EqualFold(s.String("serializer"), "body"), chooses(s, "documentId", "key"), strings.ToLower(s.String("tombstones"))}
+	switch {
+	case r.byKey && create:
+		s.Fail("documentId", "with opType create, all but the first event of a key would be dropped; use opType index")
+	case s.Has("tombstones") && !r.bodyOnly:
+		s.Fail("tombstones", "it needs serializer body")
+	case r.tombstones == "delete" && (!r.byKey || !chooses(s, "indexNameBuilder", "simple")):
+		s.Fail("tombstones", "delete needs documentId key and indexNameBuilder simple, to find the document")
+	}
+	return r
+}
+
+func (r recordSettings) deletes(it *item) bool {
+	return r.tombstones == "delete" && typed.IsTombstone(it.slab, it.i)
+}
+
+func (k *sink) keyedAction(ctx context.Context, it *item) ([]byte, error) {
+	key, _, err := typed.Key(ctx, k.env.Internal.Schemas, it.slab, it.i)
+	if err != nil {
+		return nil, err
+	}
+	if len(key) == 0 || len(key) > idBytesMax {
+		return nil, fmt.Errorf("documentId is key, and the key has %d bytes; an id has 1 to %d", len(key), idBytesMax)
+	}
+	operation := "index"
+	if k.deletes(it) {
+		operation = "delete"
+	}
+	return fmt.Appendf(nil, `{"%s":{"_index":"%s","_id":%s}}`+"\n", operation, k.indexOf(it), appendString(nil, key)), nil
+}
+
+func (k *sink) renderBody(ctx context.Context, it *item) error {
+	if it.doc = (span{len(k.text), len(k.text)}); k.deletes(it) {
+		return nil
+	}
+	body, err := typed.Body(ctx, k.env.Internal.Schemas, it.slab, it.i)
+	switch {
+	case err != nil:
+		return err
+	case len(body) == 0:
+		return errors.New("the body is empty, as that of a tombstone is; see the sink's property tombstones")
+	}
+	text := appendValue(k.text, bytes.TrimSpace(body))
+	if text[len(k.text)] != '{' {
+		return errors.New("the body is not a JSON object")
+	}
+	k.text, it.doc.end = text, len(text)
+	return nil
 }

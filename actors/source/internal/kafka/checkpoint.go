@@ -1,12 +1,14 @@
 package kafka
 
 import (
+	"context"
 	"encoding/binary"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
 	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/internal/pipeline/rewind"
 	"github.com/sluicehq/sluice/internal/topic/scaling"
 )
 
@@ -68,4 +70,20 @@ func beforeCheckpoint(stored []api.Checkpoint, records []*kgo.Record) int {
 		break
 	}
 	return len(records)
+}
+
+// PlanRewind moves both the group and the checkpoints, so that neither overrides the other.
+func (k *kafka) PlanRewind(ctx context.Context, r rewind.Request) (rewind.Plan, error) {
+	highest := map[kafkaclient.Partition]int64{}
+	for stream, at := range k.env.Checkpoints {
+		if partition, ok := kafkaclient.ParsePartition(stream); ok {
+			highest[partition] = int64(at[len(at)-1].Pos)
+		}
+	}
+	plan, moved, err := k.consumer.PlanRewind(ctx, r, highest)
+	for partition, position := range moved {
+		at := kafkaCheckpoint(partition, position)
+		plan.Checkpoints = append(plan.Checkpoints, rewind.Checkpoint{Stream: at.Stream, Pos: at.Pos, Data: at.Data})
+	}
+	return plan, err
 }

@@ -6,7 +6,15 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"path"
+	"strconv"
+	"strings"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/client/hadoopconf"
+	"github.com/sluicehq/sluice/internal/client/hdfs"
+	"github.com/sluicehq/sluice/internal/client/s3"
+	"github.com/sluicehq/sluice/internal/client/webhdfs"
 )
 
 // Store is a remote file system. Paths are absolute within it.
@@ -114,4 +122,122 @@ func (d *download) Close() error {
 		return nil
 	}
 	return body.Close()
+}
+
+type hdfsStore struct{ *hdfs.Client }
+
+func openHDFS(at location) (Store, error) {
+	cfg, err := hdfs.ConfigureAs(at.hadoop, at.Host, at.login)
+	if err != nil {
+		return nil, err
+	}
+	cfg.User, cfg.ProxyUser, cfg.Timeout = hadoopconf.User(), at.proxyUser, callTimeout
+	return hdfsStore{hdfs.New(cfg)}, nil
+}
+
+func hdfsEntry(name string, info hdfs.FileInfo) Entry {
+	return Entry{Path: name, Dir: info.Type.IsDir(), Size: info.Size, Modified: info.ModTime, Version: strconv.FormatUint(info.ID, 10)}
+}
+
+func (s hdfsStore) List(ctx context.Context, dir string, visit func(Entry) error) error {
+	return s.Client.List(ctx, dir, func(info hdfs.FileInfo) error {
+		if info.Type == fs.ModeSymlink {
+			return nil
+		}
+		return visit(hdfsEntry(path.Join(dir, info.Name), info))
+	})
+}
+
+func (s hdfsStore) Stat(ctx context.Context, name string) (Entry, error) {
+	// First, so that the size is that of the closed file.
+	closed, err := s.IsClosed(ctx, name)
+	if err != nil {
+		return Entry{}, err
+	}
+	if !closed {
+		return Entry{}, ErrBeingWritten
+	}
+	info, err := s.Client.Stat(ctx, name)
+	return hdfsEntry(name, info), err
+}
+
+func (s hdfsStore) Open(ctx context.Context, file Entry, offset int64) (io.ReadCloser, error) {
+	return s.Client.Open(ctx, file.Path, offset)
+}
+
+func (s hdfsStore) Delete(ctx context.Context, name string) error { return s.Remove(ctx, name) }
+
+// s3Store shows the key "a/b" as the path "/a/b".
+type s3Store struct{ client *s3.Client }
+
+func openS3(at location) (Store, error) {
+	cfg, err := s3.Configure(at.Store(), at.hadoop, callTimeout)
+	if err != nil {
+		return nil, err
+	}
+	client, err := s3.New(cfg)
+	return s3Store{client}, err
+}
+
+func s3Entry(o s3.Object) Entry {
+	key, isDir := strings.CutSuffix(o.Key, "/")
+	return Entry{Path: "/" + key, Dir: isDir, Size: o.Size, Modified: o.Modified, Version: strings.Trim(o.ETag, `"`)}
+}
+
+func (s s3Store) List(ctx context.Context, dir string, visit func(Entry) error) error {
+	prefix := ""
+	if dir != "/" {
+		prefix = dir[1:] + "/"
+	}
+	return s.client.List(ctx, prefix, func(o s3.Object) error { return visit(s3Entry(o)) })
+}
+
+func (s s3Store) Stat(ctx context.Context, name string) (Entry, error) {
+	o, err := s.client.Stat(ctx, name[1:])
+	return s3Entry(o), err
+}
+
+func (s s3Store) Open(ctx context.Context, file Entry, offset int64) (io.ReadCloser, error) {
+	body, err := s.client.Open(ctx, file.Path[1:], file.Version, offset)
+	if errors.Is(err, fs.ErrExist) { // another object has the key now
+		return nil, fs.ErrNotExist
+	}
+	return body, err
+}
+
+func (s s3Store) Rename(ctx context.Context, from, to string) error {
+	return s.client.Rename(ctx, from[1:], to[1:])
+}
+
+func (s s3Store) Delete(ctx context.Context, name string) error {
+	return s.client.Delete(ctx, name[1:])
+}
+func (s s3Store) Close() { s.client.Close() }
+
+// webStore cannot tell whether a file has a writer: WebHDFS has no call for that.
+type webStore struct{ *webhdfs.Client }
+
+func openWebHDFS(at location) (Store, error) {
+	client, err := webhdfs.New(webhdfs.Config{
+		URL: at.Store(), Hadoop: at.hadoop, Timeout: callTimeout,
+		User: hadoopconf.User(), ProxyUser: at.proxyUser, Kerberos: at.login,
+	})
+	return webStore{client}, err
+}
+
+func webEntry(name string, status webhdfs.FileStatus) Entry {
+	return Entry{Path: name, Dir: status.IsDir(), Size: status.Size, Modified: status.Modified(), Version: strconv.FormatUint(status.ID, 10)}
+}
+
+func (s webStore) List(ctx context.Context, dir string, visit func(Entry) error) error {
+	return s.Client.List(ctx, dir, func(status webhdfs.FileStatus) error { return visit(webEntry(path.Join(dir, status.Name), status)) })
+}
+
+func (s webStore) Stat(ctx context.Context, name string) (Entry, error) {
+	status, err := s.Client.Stat(ctx, name)
+	return webEntry(name, status), err
+}
+
+func (s webStore) Open(ctx context.Context, file Entry, offset int64) (io.ReadCloser, error) {
+	return s.Client.Open(ctx, file.Path, offset)
 }

@@ -2,15 +2,23 @@ package sql
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
+	"strconv"
 	"strings"
+	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
+	"github.com/sluicehq/sluice/actors/source/internal/wait"
+	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/text/textfile"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -128,4 +136,121 @@ func writeStatus(c *config, source, stream string, p position, primaryKey string
 		mode = 0o600
 	}
 	return fileio.ReplaceFileMode(c.statusPath, text.Bytes(), mode)
+}
+
+// statusEvery is the least time between two writes of the status file while the source runs.
+const statusEvery = time.Second
+
+// statusCopier writes the newest settled checkpoint, without holding up those that follow.
+type statusCopier struct {
+	write func(api.Checkpoint) error
+	wake  chan struct{}
+
+	mu      sync.Mutex
+	pending *api.Checkpoint
+	stopped bool
+}
+
+func (c *statusCopier) set(at api.Checkpoint) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.stopped { // checkpoints also settle after Run has returned
+		_ = c.write(at) // it reports its own error
+		return
+	}
+	c.pending = &at
+	c.signal()
+}
+
+func (c *statusCopier) signal() { task.Notify(c.wake) }
+
+// start copies until ctx ends or stop is called; stop writes what is left.
+func (c *statusCopier) start(ctx context.Context) (stop func()) {
+	stopCopying := wait.Background(ctx, func(ctx context.Context) {
+		for ok := true; ok; ok = backoff.Sleep(ctx, statusEvery) {
+			select {
+			case <-c.wake:
+				c.flush()
+			case <-ctx.Done():
+			}
+		}
+	})
+	return func() {
+		stopCopying()
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.stopped = true; c.pending != nil {
+			_ = c.write(*c.pending)
+		}
+	}
+}
+
+func (c *statusCopier) flush() {
+	c.mu.Lock()
+	at := c.pending
+	c.mu.Unlock()
+	if at == nil {
+		return
+	}
+	if c.write(*at) != nil {
+		c.signal()
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.pending == at {
+		c.pending = nil
+	}
+}
+
+// setAsideWindow is how long a backup explains a missing status file.
+const setAsideWindow = time.Minute
+
+// statusPresence leaves out the file's name: with a new one the plugin starts over too.
+func (s *source) statusPresence() fileio.Presence {
+	return fileio.NewPresence(s.env.Dir, filepath.Dir(s.statusPath), s.identity())
+}
+
+// statusMissing reports whether there is a position, and the status file is missing or empty.
+func (s *source) statusMissing() bool {
+	if s.statusPath == "" || len(s.streams()) == 0 {
+		return false
+	}
+	st, err := readStatus(s.statusPath)
+	return st == nil && err == nil
+}
+
+// statusDeleted reports whether the operator has removed the status file.
+func (s *source) statusDeleted() bool {
+	return s.statusMissing() && s.statusPresence().Noted() && !s.justSetAside()
+}
+
+// justSetAside reports whether another source with the same status file has renamed it.
+func (s *source) justSetAside() bool {
+	entries, _ := os.ReadDir(filepath.Dir(s.statusPath))
+	for _, e := range entries {
+		stamp, isBackup := strings.CutPrefix(e.Name(), filepath.Base(s.statusPath)+".bak.")
+		if ms, err := strconv.ParseInt(stamp, 10, 64); isBackup && err == nil && time.Since(time.UnixMilli(ms)) < setAsideWindow {
+			return true
+		}
+	}
+	return false
+}
+
+// renewDeletedStatus writes start.from into a deleted status file, as the plugin does. That is
+// then taken over like any edit, once, whenever the process crashes.
+func (s *source) renewDeletedStatus() error {
+	switch {
+	case s.statusPath == "":
+		return s.statusPresence().Clear()
+	case s.statusDeleted():
+		s.env.Log.Warn("the status file was deleted or has a new name; starting again at start.from", "file", s.statusPath)
+		if err := writeStatus(&s.config, s.statusName(), "", s.start, ""); err != nil {
+			return fmt.Errorf("%w; correct status.file.path", err)
+		}
+	case s.statusMissing():
+		s.env.Log.Warn("the status file is missing, but its directory may be a new one; resuming at sluice's checkpoint. To read again, use sluice source rewind",
+			"file", s.statusPath)
+	}
+	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
 	"github.com/sluicehq/sluice/actors/source/internal/containerlog"
 	"github.com/sluicehq/sluice/actors/source/internal/csvtext"
+	"github.com/sluicehq/sluice/actors/source/internal/fileio"
 	"github.com/sluicehq/sluice/actors/source/internal/multiline"
 	"github.com/sluicehq/sluice/internal/java/charsets"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -258,4 +259,81 @@ func (b *textBlock) emit(body []byte) {
 	b.batch.Append(body)
 	b.file.starts = append(b.file.starts, b.used)
 	b.used, b.malformed = b.at, b.flawed
+}
+
+// markMax is the length of the longest byte order mark.
+const markMax = 4
+
+// encodingOf is the character set of f with its byte order, or nil while the file is too
+// short to tell, and how many bytes at f.pos are no text.
+func (r *textReader) encodingOf(f *tailFile) (_ *charsets.Charset, skip int, _ error) {
+	head := f.head
+	if head == nil {
+		head = make([]byte, min(markMax, f.size))
+		if n, err := f.content().ReadAt(head, 0); n < len(head) {
+			return nil, 0, ignoreEOF(err)
+		}
+		if len(head) == markMax {
+			f.head = head
+		}
+	}
+	charset, mark := r.charsetFor(head).Sniff(head)
+	if charset == nil {
+		return nil, 0, nil
+	}
+	if unit := int64(charset.Unit()); f.pos > 0 { // inside a code unit, if the file was read as UTF-8 before
+		return charset, int((unit - f.pos%unit) % unit), nil
+	}
+	if mark == 0 && r.dropBOM {
+		mark = charset.BOM(head)
+	}
+	return charset, mark, nil
+}
+
+// charsetFor is the character set of a file that begins with head.
+func (r *textReader) charsetFor(head []byte) *charsets.Charset {
+	if r.marked {
+		return fileio.MarkedCharset(head, r.charset)
+	}
+	return r.charset
+}
+
+// storedHeaderMax keeps checkpoints small. A longer header line does not outlive a truncation.
+const storedHeaderMax = 16 << 10
+
+// csvState is what a file has if an interceptor parses its lines as CSV.
+type csvState struct {
+	file *csvtext.File // of the current content; nil until that is read
+	// header is the last header line in force. Checkpoints have it, because a writer that goes on
+	// after copytruncate does not repeat it.
+	header []byte
+}
+
+// seekCSV prepares f.csv.file for the record at pos, and reports whether that may be read now.
+func (r *textReader) seekCSV(ctx context.Context, f *tailFile, charset *charsets.Charset, pos int64, ends bool) (ready bool, err error) {
+	if f.csv.file == nil {
+		f.csv.file = r.csv.NewFile(r.log.With("file", f.path), f.csv.header)
+	}
+	text := csvtext.Text{ReaderAt: f.content(), Charset: charset, Size: f.size, Ends: ends}
+	if len(f.head) > 0 && f.head[0] == 0 {
+		if text.Begin, err = zerosEnd(f.content(), 0, pos); err != nil {
+			return false, err
+		}
+		text.Begin -= text.Begin % int64(charset.Unit())
+	}
+	ready, err = f.csv.file.Seek(ctx, text, pos)
+	return ready && err == nil, ignoreEOF(err) // truncated; the next look tells
+}
+
+// markCSV gives the batch that was just read from f the header lines of its records.
+func (f *tailFile) markCSV(batch *record.Slab) {
+	f.csv.file.Mark(batch, f.pos)
+	header := f.csv.file.Header()
+	if len(header) > storedHeaderMax {
+		header = nil
+	}
+	if !bytes.Equal(header, f.csv.header) {
+		f.csv.header = header
+		f.remember()
+	}
 }

@@ -7,10 +7,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path"
 	"sync"
+	"syscall"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
 )
@@ -167,4 +169,61 @@ func renameFree(root *os.Root, from, to string) ([]dirEntry, error) {
 		return nil, err
 	}
 	return []dirEntry{{root, path.Dir(from)}, {root, path.Dir(free)}}, nil
+}
+
+// writer is a file that is open for appending.
+type writer struct {
+	os   *os.File
+	path string // absolute
+	size int64
+}
+
+// writeOutBytes, a power of two, are the pieces in which a file goes to the disk before
+// anybody syncs it: the disk would stand still between two syncs otherwise.
+const writeOutBytes = 1 << 20
+
+func (w *writer) Write(_ context.Context, p []byte) (int, error) {
+	n, err := w.os.Write(p)
+	before := w.size
+	w.size += int64(n)
+	if from, to := before&^(writeOutBytes-1), w.size&^(writeOutBytes-1); to > from {
+		beginWriteOut(w.os, from, to-from)
+	}
+	return n, err // names the file
+}
+
+func (w *writer) Undo(length int64) error { return w.os.Truncate(length) }
+func (w *writer) Sync(int64) error        { return syncData(w.os) }
+func (w *writer) Close() error            { return w.os.Close() }
+
+// describes reports whether f, which has the recorded name, is the recorded file and
+// so may be truncated. Device numbers change with reboots and mounts, and on some file
+// systems inode numbers change with them; then the first bytes decide.
+func describes(r file.Record, f *os.File) (bool, error) {
+	device, inode, err := identity(f)
+	if err != nil {
+		return false, err
+	}
+	if device == r.Device || r.Head.Len == 0 {
+		return inode == r.Inode, nil
+	}
+	first := make([]byte, min(max(r.Head.Len, 0), file.HeadMax))
+	_, err = f.ReadAt(first, 0)
+	if errors.Is(err, io.EOF) { // the first write did not reach the disk whole
+		return inode == r.Inode, nil
+	}
+	// What was never committed may be anything after a power cut.
+	return err == nil && (file.HeadOf(first) == r.Head || r.Length == 0 && inode == r.Inode), err
+}
+
+// Deleted reports that somebody has removed the open file. What is written to
+// it from then on would be lost.
+func (w *writer) Deleted() bool {
+	var st syscall.Stat_t
+	if syscall.Fstat(int(w.os.Fd()), &st) != nil || st.Nlink > 0 {
+		return false
+	}
+	// Some file systems count no links.
+	var there syscall.Stat_t
+	return syscall.Lstat(w.path, &there) != nil || there.Ino != st.Ino
 }

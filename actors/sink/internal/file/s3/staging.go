@@ -1,12 +1,15 @@
 package s3
 
 import (
+	"context"
 	"errors"
 	"hash/crc32"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -117,4 +120,98 @@ func verifySum(content *io.SectionReader, want file.Head) error {
 		return errChecksum
 	}
 	return err
+}
+
+// writer appends to a staging file.
+type writer struct {
+	backend *backend
+	path    string
+	file    atomic.Pointer[encryption.File] // nil before the first Write
+}
+
+func (w *writer) Write(ctx context.Context, p []byte) (n int, err error) {
+	if err := w.backend.uploads.awaitRoom(ctx); err != nil {
+		return 0, unavailable{err}
+	}
+	if admit := w.backend.AdmitStaging; admit != nil {
+		if err := admit(len(p)); err != nil {
+			return 0, stagingError(err)
+		}
+	}
+	f := w.file.Load()
+	if f == nil {
+		if f, err = w.backend.staging.create(w.path); err != nil {
+			return 0, stagingError(err)
+		}
+		w.file.Store(f)
+	}
+	n, err = f.Write(p)
+	return n, stagingError(err)
+}
+
+func (w *writer) Undo(length int64) error {
+	return w.ifCreated(func(f *encryption.File) error { return f.Truncate(length) })
+}
+
+func (w *writer) Sync(int64) error { return w.ifCreated((*encryption.File).Sync) }
+func (w *writer) Close() error     { return w.ifCreated((*encryption.File).Close) }
+
+func (w *writer) Deleted() bool {
+	return errors.Is(w.ifCreated(func(*encryption.File) error {
+		_, err := os.Stat(w.path)
+		return err
+	}), fs.ErrNotExist)
+}
+
+func (w *writer) ifCreated(do func(*encryption.File) error) error {
+	if f := w.file.Load(); f != nil {
+		return do(f)
+	}
+	return nil
+}
+
+// Reread implements file.Rereader. A row file never leaves the staging directory.
+func (b *backend) Reread(_ context.Context, rec file.Record) (io.ReadCloser, error) {
+	content, f, err := b.staging.open(rec.ID)
+	if errors.Is(err, fs.ErrNotExist) && !b.Portable {
+		b.Lost.Note(rec.ID, rec.Events)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return struct {
+		io.Reader
+		io.Closer
+	}{content, f}, nil
+}
+
+// Remove implements file.Rereader.
+func (b *backend) Remove(rec file.Record) error { return b.Discard(rec) }
+
+// Holds implements file.Replacer.
+func (b *backend) Holds(rec file.Record) (bool, error) {
+	_, err := b.staging.size(rec.ID)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// Replace implements file.Replacer. The original stays until its copy is uploaded, since a
+// running backup may know only of that one.
+func (b *backend) Replace(_, _ file.Record) error { return nil }
+
+// repackedID names the bytes that a copy stands for. After a crash or a restore the sink
+// has the original again, and must recognize the copy's object.
+func repackedID(original file.Record) string {
+	return original.ID + "-" + strconv.FormatInt(original.Length, 10)
+}
+
+// originalOf undoes repackedID. For any other file it returns its arguments.
+func originalOf(id string, size int64) (string, int64) {
+	original, length, _ := strings.Cut(id, "-")
+	if n, err := strconv.ParseInt(length, 10, 64); err == nil {
+		return original, n
+	}
+	return id, size
 }

@@ -1,16 +1,23 @@
 package storage
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 
 	"github.com/sluicehq/sluice/internal/client/hadoopconf"
+	"github.com/sluicehq/sluice/internal/client/hdfs"
 	"github.com/sluicehq/sluice/internal/client/kerberos"
+	"github.com/sluicehq/sluice/internal/durable"
 )
 
 const (
@@ -139,3 +146,163 @@ func (s *Stores) nameNode(at hadoopconf.Path) (store, error) {
 	}
 	return opened, err
 }
+
+// localStore is the node's file system. The umask decides who may read the tables.
+type localStore struct{}
+
+func (localStore) create(_ context.Context, path string, content *io.SectionReader) error {
+	if err := writeFile(path, content); err != nil {
+		return err
+	}
+	return durable.SyncDir(filepath.Dir(path))
+}
+
+func writeFile(path string, content io.Reader) error {
+	f, err := os.Create(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		if err := durable.MakeDir(filepath.Dir(path), 0o777); err != nil {
+			return err
+		}
+		f, err = os.Create(path)
+	}
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(f, content)
+	return errors.Join(err, f.Sync(), f.Close())
+}
+
+func (localStore) publish(_ context.Context, path string, content []byte, replace bool) error {
+	dir := filepath.Dir(path)
+	temp := filepath.Join(dir, TempName())
+	err := writeFile(temp, bytes.NewReader(content))
+	if err == nil && replace {
+		removeChecksum(path)
+		err = os.Rename(temp, path)
+	} else if err == nil {
+		err = os.Link(temp, path)
+	}
+	_ = os.Remove(temp) // or else maintenance does
+	if err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	if err := durable.SyncDir(dir); err != nil {
+		return err
+	}
+	return err
+}
+
+// removeChecksum removes the file that Hadoop keeps beside a local one. Spark refuses content that does not match it.
+func removeChecksum(path string) {
+	dir, name := filepath.Split(path)
+	_ = os.Remove(dir + "." + name + ".crc")
+}
+
+func (localStore) read(_ context.Context, path string, offset, length int64) (io.ReadCloser, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	return struct {
+		io.Reader
+		io.Closer
+	}{io.NewSectionReader(f, offset, length), f}, nil
+}
+
+func (localStore) list(ctx context.Context, dir string, visit func(name string) error) error {
+	const pageSize = 1000
+	d, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = d.Close() }()
+	for ctx.Err() == nil {
+		entries, err := d.ReadDir(pageSize)
+		if err == io.EOF {
+			return nil
+		}
+		for _, entry := range entries {
+			if err == nil && !entry.IsDir() {
+				err = visit(entry.Name())
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+func (localStore) remove(_ context.Context, path string) error {
+	removeChecksum(path)
+	return os.Remove(path)
+}
+
+type hdfsStore struct{ client *hdfs.Client }
+
+func openHDFS(host string, conf hadoopconf.Conf, login kerberos.Config) (hdfsStore, error) {
+	cfg, err := hdfs.ConfigureAs(conf, host, login)
+	if err != nil {
+		return hdfsStore{}, err
+	}
+	return hdfsStore{hdfs.New(cfg)}, nil
+}
+
+func (h hdfsStore) create(ctx context.Context, name string, content *io.SectionReader) error {
+	w, err := h.client.Create(ctx, name)
+	if errors.Is(err, fs.ErrExist) && h.client.Remove(ctx, name) == nil { // left by an earlier attempt
+		w, err = h.client.Create(ctx, name)
+	}
+	if err != nil {
+		return err
+	}
+	if _, err = io.Copy(hdfsWriter{ctx, w}, content); err == nil {
+		err = w.Close(ctx)
+	}
+	if err != nil {
+		w.Abort()
+	}
+	return err
+}
+
+type hdfsWriter struct {
+	ctx  context.Context
+	file *hdfs.Writer
+}
+
+func (w hdfsWriter) Write(p []byte) (int, error) { return len(p), w.file.Write(w.ctx, p) }
+
+func (h hdfsStore) publish(ctx context.Context, name string, content []byte, replace bool) error {
+	rename := h.client.Rename
+	if replace {
+		rename = h.client.RenameOver
+	}
+	temp := path.Join(path.Dir(name), TempName())
+	err := h.create(ctx, temp, sectionOf(content))
+	if err == nil {
+		err = rename(ctx, temp, name)
+	}
+	if err != nil {
+		_ = h.client.Remove(ctx, temp) // or else maintenance does
+	}
+	return err
+}
+
+func sectionOf(content []byte) *io.SectionReader {
+	return io.NewSectionReader(bytes.NewReader(content), 0, int64(len(content)))
+}
+
+func (h hdfsStore) read(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
+	return h.client.OpenRange(ctx, name, offset, length)
+}
+
+func (h hdfsStore) list(ctx context.Context, dir string, visit func(name string) error) error {
+	return h.client.List(ctx, dir, func(info hdfs.FileInfo) error {
+		if info.Type.IsDir() {
+			return nil
+		}
+		return visit(info.Name)
+	})
+}
+
+func (h hdfsStore) remove(ctx context.Context, name string) error { return h.client.Remove(ctx, name) }
