@@ -55,7 +55,7 @@ partition. It exits with 1 if something cannot be copied.`,
 }, {
 	use: "create NAME", short: "Start mirroring another cluster's topics",
 	long: `Creates a mirror of each topic that matches, now or later. A topic that exists here is left alone,
-and the command then exits with 1. The first link upgrades the store's format on every node.`,
+and the command then exits with 1.`,
 	examples: [2]string{`old --from kafka1:9093 --from-config client.properties --topics "orders.*"`, "main --from east1:9092 --standby"},
 	flags:    []func(*invocation){withSettings, withStandby},
 }, {
