@@ -127,7 +127,7 @@ func product(t *testing.T) (*token.FileSet, map[string][]*ast.File) {
 		switch {
 		case err != nil:
 			return err
-		case entry.IsDir() && (strings.HasSuffix(name, "test") || entry.Name() == "testdata" || name == "internal/period"):
+		case entry.IsDir() && (strings.HasSuffix(name, "test") || entry.Name() == "testdata" || name == "internal/period" || name == "internal/testing"):
 			return fs.SkipDir
 		case path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go"):
 			return nil
