@@ -6,7 +6,7 @@ import (
 	"hash/fnv"
 	"slices"
 
-	"github.com/sluicehq/sluice/internal/cluster/level"
+	"github.com/sluicehq/sluice/internal/cluster/planner"
 )
 
 // spread puts replicas on nodes. Each partition has an order of nodes of its
@@ -115,7 +115,7 @@ func (s *spread) place(id TopicID, from, count, factor int) [][]int32 {
 
 // evenLeaders evens out who leads parts, which are of one topic, without moving a replica.
 func (s *spread) evenLeaders(sh *share, parts []*place) {
-	level.Leveler[place]{
+	planner.Leveler[place]{
 		Nodes: s.nodes, Parts: parts, Load: sh.leaders,
 		Counted: func(p *place) []int32 { return p.replicas[:1] },
 		Allowed: func(p *place, _, to int32) bool { return slices.Contains(p.replicas, to) },

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/java/javamap"
+	"github.com/sluicehq/sluice/internal/java/javalib"
 	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -114,7 +114,7 @@ func newFailover(s topologies.Settings, sinks []string, compat bool) (processor,
 	seen := map[int]bool{}
 	ranked := sinks
 	if compat {
-		ranked = javamap.Keys(sinks)
+		ranked = javalib.MapKeys(sinks)
 	}
 	for _, name := range ranked {
 		i := slices.Index(sinks, name)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicehq/sluice/internal/kafka/thirdvoter"
+	"github.com/sluicehq/sluice/internal/kafka/kafkatag"
 )
 
 // inSyncVoters is the ISR, and the third voter if p has one that is in sync.
@@ -17,14 +17,14 @@ func (p partition) inSyncVoters(ctx context.Context) ([]int32, error) {
 	}
 	request := kmsg.NewPtrMetadataRequest()
 	request.Topics = []kmsg.MetadataRequestTopic{{Topic: &p.Topic}}
-	request.UnknownTags.Set(thirdvoter.Tag, nil)
+	request.UnknownTags.Set(kafkatag.ThirdVoterTag, nil)
 	response, err := request.RequestWith(ctx, p.client)
 	if err != nil {
 		return nil, err
 	}
 	for _, t := range response.Topics {
 		for _, answer := range t.Partitions {
-			if v, _ := thirdvoter.Answered(&answer.UnknownTags); answer.Partition == p.Partition && v != nil && v.InSync {
+			if v, _ := kafkatag.FindThirdVoter(&answer.UnknownTags); answer.Partition == p.Partition && v != nil && v.InSync {
 				return append(slices.Clone(p.ISR), v.Broker), nil
 			}
 		}

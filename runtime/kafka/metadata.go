@@ -13,7 +13,6 @@ import (
 	"github.com/sluicehq/sluice/actors/txn"
 	"github.com/sluicehq/sluice/internal/kafka/kafkatag"
 	"github.com/sluicehq/sluice/internal/kafka/nullable"
-	"github.com/sluicehq/sluice/internal/kafka/thirdvoter"
 )
 
 // Metadata (3), versions 0 to 13: the brokers, and topics with where their
@@ -179,7 +178,7 @@ func (h *topicHandler) describeTopic(image *controller.Image, t *controller.Topi
 		resp.AuthorizedOperations = topicOperations
 	}
 	resp.Partitions = make([]kmsg.MetadataResponseTopicPartition, len(t.Partitions))
-	_, thirdVoters := kafkatag.Find(&req.UnknownTags, thirdvoter.Tag)
+	_, thirdVoters := kafkatag.Find(&req.UnknownTags, kafkatag.ThirdVoterTag)
 	for i := range t.Partitions {
 		p, q := &t.Partitions[i], &resp.Partitions[i]
 		q.Default()
@@ -187,7 +186,7 @@ func (h *topicHandler) describeTopic(image *controller.Image, t *controller.Topi
 		q.Partition, q.Leader, q.LeaderEpoch, q.ErrorCode = p.Index, is.leader, is.epoch, is.code
 		q.Replicas, q.ISR, q.OfflineReplicas = is.replicas, is.inSync, is.offline
 		if thirdVoters && len(p.Listed()) == 2 {
-			thirdvoter.Answer(&q.UnknownTags, h.thirdVoterOf(image, t.Name, p))
+			kafkatag.SetThirdVoter(&q.UnknownTags, h.thirdVoterOf(image, t.Name, p))
 		}
 	}
 	return resp

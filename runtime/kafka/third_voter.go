@@ -5,17 +5,17 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/kafka/thirdvoter"
+	"github.com/sluicehq/sluice/internal/kafka/kafkatag"
 )
 
 // thirdVoterOf is nil if p has none.
-func (v *clusterView) thirdVoterOf(image *controller.Image, topic string, p *controller.Partition) *thirdvoter.Voter {
+func (v *clusterView) thirdVoterOf(image *controller.Image, topic string, p *controller.Partition) *kafkatag.ThirdVoter {
 	node := p.ThirdVoter()
 	if node == 0 {
 		return nil
 	}
 	_, _, inSync, _ := v.leaders.Leadership(partition.ID{Topic: topic, Index: p.Index})
-	return &thirdvoter.Voter{Broker: v.brokerID(node), InSync: slices.Contains(inSync, node) && v.leaders.Reachable(image, node)}
+	return &kafkatag.ThirdVoter{Broker: v.brokerID(node), InSync: slices.Contains(inSync, node) && v.leaders.Reachable(image, node)}
 }
 
 // reassigned reports whether the replicas that Kafka's clients see of p are changing. A third

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicehq/sluice/internal/java/javamap"
+	"github.com/sluicehq/sluice/internal/java/javalib"
 	"github.com/sluicehq/sluice/topologies/internal/redact"
 )
 
@@ -99,8 +99,8 @@ func processorMap(g *component) string {
 	}
 	// Flume collects the keys in one map, which grows, and copies it into
 	// another, which makes room for all at once.
-	keys = javamap.Order(keys, javamap.Grown(len(keys)))
-	for i, k := range javamap.Order(keys, roomFor(len(keys))) {
+	keys = javalib.MapOrder(keys, javalib.MapTableSize(len(keys)))
+	for i, k := range javalib.MapOrder(keys, roomFor(len(keys))) {
 		keys[i] = k + "=" + values[k]
 	}
 	return "{" + strings.Join(keys, ", ") + "}"
@@ -112,7 +112,7 @@ func javaSet(names []text) []string {
 	for _, n := range names {
 		out = append(out, n.s)
 	}
-	return javamap.Order(out, max(16, roomFor(len(out)))) // HashSet(Collection) starts at 16
+	return javalib.MapOrder(out, max(16, roomFor(len(out)))) // HashSet(Collection) starts at 16
 }
 
 // roomFor is the size of the table that a HashMap makes for n entries.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/encoding/eventtime"
-	"github.com/sluicehq/sluice/internal/java/javaprops"
+	"github.com/sluicehq/sluice/internal/java/javalib"
 	"github.com/sluicehq/sluice/topologies/internal/redact"
 )
 
@@ -172,7 +172,7 @@ func (s *substitutor) prefixed(prefix, name string) (string, bool) {
 		found, ok = s.env[name]
 	case "sys":
 		if found, ok = s.sys[name]; !ok {
-			found, ok = javaprops.BuiltIn(name)
+			found, ok = javalib.BuiltInProperty(name)
 		}
 	case "java":
 		found, ok = platform(name)

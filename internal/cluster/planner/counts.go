@@ -3,8 +3,6 @@ package planner
 import (
 	"cmp"
 	"slices"
-
-	"github.com/sluicehq/sluice/internal/cluster/level"
 )
 
 // countTries is shared among all pairs of nodes. Where loads or racks rule out even counts, it saves
@@ -49,17 +47,17 @@ func (s search) moveToUnusedRack(p *part, from int32) bool {
 }
 
 func (s search) levelReplicas() bool {
-	l := level.Leveler[part]{Counted: func(p *part) []int32 { return p.placed }, Allowed: s.mayMove}
+	l := Leveler[part]{Counted: func(p *part) []int32 { return p.placed }, Allowed: s.mayMove}
 	return s.levelCounts(l, func(g *group) map[int32]int { return g.replicas })
 }
 
 func (s search) levelLeaders(allowed func(p *part, from, to int32) bool) bool {
-	l := level.Leveler[part]{Counted: func(p *part) []int32 { return p.placed[:1] }, Allowed: allowed}
+	l := Leveler[part]{Counted: func(p *part) []int32 { return p.placed[:1] }, Allowed: allowed}
 	return s.levelCounts(l, func(g *group) map[int32]int { return g.leaders })
 }
 
 // levelCounts levels a count within each topic, and then over all by steps that keep topics as even.
-func (s search) levelCounts(l level.Leveler[part], counts func(*group) map[int32]int) (changed bool) {
+func (s search) levelCounts(l Leveler[part], counts func(*group) map[int32]int) (changed bool) {
 	l.Nodes, l.Pass = s.targets, s.apply
 	l.TriesMax = max(1, countTries/max(1, len(s.nodes)*len(s.nodes)))
 	for _, topic := range s.topics {

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/sluicehq/sluice/internal/cluster/level"
 	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
@@ -255,7 +254,7 @@ func TestLevelingIsLinearInThePartitions(t *testing.T) {
 			c.Partitions = append(c.Partitions, Partition{Replicas: []int32{int32(on[0]), int32(on[1]), int32(on[2])}})
 		}
 		m := newModel(c, tolerance)
-		l := level.Leveler[part]{Nodes: m.targets, Parts: m.movable, Load: m.all.replicas, Allowed: m.canCopy, Pass: m.apply}
+		l := Leveler[part]{Nodes: m.targets, Parts: m.movable, Load: m.all.replicas, Allowed: m.canCopy, Pass: m.apply}
 		l.Counted = func(p *part) []int32 { n++; return p.placed }
 		l.Level()
 		return n

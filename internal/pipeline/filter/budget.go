@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/pipeline/exprjson"
+	"github.com/sluicehq/sluice/internal/pipeline/exprlib"
 )
 
 var (
@@ -47,7 +47,7 @@ func (b *budget) iterate(args ...any) (any, error) {
 // charge counts a new value at its expanded size. [a, a] takes little memory, but sixty such
 // doublings would keep a single == or string() busy for ever.
 func (b *budget) charge(args ...any) (any, error) {
-	if err := exprjson.Measure(args[0], b.use); err != nil {
+	if err := exprlib.Measure(args[0], b.use); err != nil {
 		return nil, err
 	}
 	return b.checkTime(args...)
@@ -55,7 +55,7 @@ func (b *budget) charge(args ...any) (any, error) {
 
 // splitInput refuses a text whose pieces might not fit, before split allocates them.
 func (b *budget) splitInput(args ...any) (any, error) {
-	if s, ok := args[0].(string); ok && len(s)*exprjson.ElementSize > memoryMax {
+	if s, ok := args[0].(string); ok && len(s)*exprlib.ElementSize > memoryMax {
 		return nil, errMemory
 	}
 	return args[0], nil
@@ -76,7 +76,7 @@ func cutset(args ...any) (any, error) {
 
 func uniqInput(args ...any) (any, error) {
 	size := 0
-	_ = exprjson.Measure(args[0], func(bytes int) error { size += bytes; return nil }) // charge has bounded it
+	_ = exprlib.Measure(args[0], func(bytes int) error { size += bytes; return nil }) // charge has bounded it
 	if v := reflect.ValueOf(args[0]); v.Kind() == reflect.Slice && v.Len()*size > uniqWorkMax {
 		return nil, fmt.Errorf("%w: the array is too large for uniq", ErrLimit)
 	}

@@ -15,8 +15,7 @@ import (
 	"github.com/expr-lang/expr/file"
 	"github.com/expr-lang/expr/vm"
 
-	"github.com/sluicehq/sluice/internal/pipeline/exprjson"
-	"github.com/sluicehq/sluice/internal/pipeline/exprtime"
+	"github.com/sluicehq/sluice/internal/pipeline/exprlib"
 )
 
 // The limits of an expression, and of its evaluation on one record.
@@ -99,7 +98,7 @@ func Compile(source string) (*Filter, error) {
 		return nil, &Error{Message: fmt.Sprintf("the filter is longer than %d KiB", sourceMax>>10)}
 	}
 	f := &Filter{source: source, vars: variables{Headers: map[string]any{}}}
-	f.machine.MemoryBudget = memoryMax / exprjson.ElementSize
+	f.machine.MemoryBudget = memoryMax / exprlib.ElementSize
 	if err := f.compile(); err != nil {
 		e := f.describe(err)
 		if strings.HasPrefix(e.Message, "unknown name ") {
@@ -118,9 +117,9 @@ func (f *Filter) compile() error {
 	b := &f.budget
 	options := []expr.Option{
 		expr.Env(&variables{}),
-		exprtime.Date(time.Local, nil),
-		expr.Function("toJSON", func(args ...any) (any, error) { return exprjson.Encode(args[0], b.use) }, new(func(any) string)),
-		expr.Function("fromJSON", func(args ...any) (any, error) { return exprjson.Decode(args[0].(string), b.use) }, new(func(string) any)),
+		exprlib.Date(time.Local, nil),
+		expr.Function("toJSON", func(args ...any) (any, error) { return exprlib.Encode(args[0], b.use) }, new(func(any) string)),
+		expr.Function("fromJSON", func(args ...any) (any, error) { return exprlib.Decode(args[0].(string), b.use) }, new(func(string) any)),
 	}
 	// Types are checked on the expression as written: the added calls hide them.
 	if _, err := expr.Compile(f.source, append(options, expr.AsBool())...); err != nil {
@@ -182,7 +181,7 @@ func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 // parsedBody is the variable json. Most filters never need it.
 func (f *Filter) parsedBody(...any) (any, error) {
 	if !f.isParsed {
-		parsed, err := exprjson.Decode(f.vars.Body, f.budget.use)
+		parsed, err := exprlib.Decode(f.vars.Body, f.budget.use)
 		if err != nil {
 			return nil, err
 		}

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
-	"github.com/sluicehq/sluice/internal/java/javalocale"
+	"github.com/sluicehq/sluice/internal/java/javalib"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/security/httpauth"
@@ -200,7 +200,7 @@ func channelCounts(c agent.ChannelStatus) []flumeCount {
 	// capacity to fill.
 	fill := "1.7976931348623157E308"
 	if c.Capacity > 0 {
-		fill = javalocale.Double(float64(c.Size) / float64(c.Capacity) * 100)
+		fill = javalib.Double(float64(c.Size) / float64(c.Capacity) * 100)
 	}
 	counts := append(lifetime(c.Part),
 		number("ChannelSize", c.Size),

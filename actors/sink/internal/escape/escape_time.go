@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/java/javalocale"
+	"github.com/sluicehq/sluice/internal/java/javalib"
 )
 
 // letterSteps are the letters that stand for a part of a time, each with the
@@ -158,7 +158,7 @@ func floorMod(a, b int64) int64 {
 
 // appendLetter writes what %letter stands for. The calendar is the Gregorian one for all of time.
 func appendLetter(dst []byte, letter byte, t time.Time) []byte {
-	names := javalocale.Default()
+	names := javalib.DefaultLocale()
 	switch letter {
 	case 'a':
 		return append(dst, names.ShortDays[t.Weekday()]...)

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/java/javazone"
+	"github.com/sluicehq/sluice/internal/java/javalib"
 )
 
 var gmtOffset = regexp.MustCompile(`^(?:GMT|UTC)?([+-])(\d{1,2})(?::?(\d{2}))?$`)
@@ -35,5 +35,5 @@ func TimeZone(name string) (*time.Location, error) {
 	if name == "Local" {
 		return time.Local, nil
 	}
-	return javazone.Load(name)
+	return javalib.LoadZone(name)
 }

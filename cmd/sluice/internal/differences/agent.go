@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicehq/sluice/internal/java/javamap"
+	"github.com/sluicehq/sluice/internal/java/javalib"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -106,6 +106,6 @@ func hasSinks(c component) string {
 func rankedByHash(c component) string {
 	byPriority := func(a, b string) int { return strings.Compare(c.String("priority."+a), c.String("priority."+b)) }
 	listed := slices.SortedStableFunc(slices.Values(c.sinks), byPriority)
-	hashed := slices.SortedStableFunc(slices.Values(javamap.Keys(c.sinks)), byPriority)
+	hashed := slices.SortedStableFunc(slices.Values(javalib.MapKeys(c.sinks)), byPriority)
 	return only(!slices.Equal(listed, hashed), "type")
 }

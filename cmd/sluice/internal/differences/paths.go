@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/client/hadoopconf"
-	"github.com/sluicehq/sluice/internal/java/javazone"
+	"github.com/sluicehq/sluice/internal/java/javalib"
 )
 
 func ofPaths() []difference {
@@ -191,7 +191,7 @@ func daylightSaving(c component) string {
 	if !c.Has("hdfs.timeZone") {
 		return "type"
 	}
-	zone, err := javazone.Load(c.String("hdfs.timeZone"))
+	zone, err := javalib.LoadZone(c.String("hdfs.timeZone"))
 	if err != nil {
 		return ""
 	}

@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/sluicehq/sluice/internal/java/javalocale"
+	"github.com/sluicehq/sluice/internal/java/javalib"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -20,12 +20,12 @@ func applyLanguage(properties map[string]string, notes io.Writer) {
 	if language == "" {
 		return
 	}
-	names, err := javalocale.Lookup(language, cmp.Or(properties["user.country.format"], properties["user.country"]))
+	names, err := javalib.LookupLocale(language, cmp.Or(properties["user.country.format"], properties["user.country"]))
 	if err != nil {
 		say(notes, "warning: -Duser.language is ignored: %v", err)
 		return
 	}
-	javalocale.SetDefault(names)
+	javalib.SetDefaultLocale(names)
 }
 
 func propertyLanguage(properties map[string]string) string {

@@ -13,7 +13,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/internal/java/charsets"
 	"github.com/sluicehq/sluice/internal/java/jaas"
-	"github.com/sluicehq/sluice/internal/java/javazone"
+	"github.com/sluicehq/sluice/internal/java/javalib"
 )
 
 // systemProperties are those that Flume's JVM would have: from JAVA_TOOL_OPTIONS, the
@@ -88,7 +88,7 @@ func Apply(properties map[string]string, notes io.Writer) error {
 // defaultZone returns the JVM's default time zone, or nil for the machine's.
 func defaultZone(property, tz string, notes io.Writer) *time.Location {
 	if property != "" {
-		zone, err := javazone.Load(property)
+		zone, err := javalib.LoadZone(property)
 		if err == nil {
 			return zone
 		}
@@ -97,7 +97,7 @@ func defaultZone(property, tz string, notes io.Writer) *time.Location {
 	if tz == "" {
 		return nil
 	}
-	zone, err := javazone.FromTZ(tz)
+	zone, err := javalib.ZoneFromTZ(tz)
 	if err != nil {
 		say(notes, "warning: times are in UTC, as in Java, because of TZ: %v", err)
 		return time.UTC

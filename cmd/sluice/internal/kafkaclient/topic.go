@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/internal/kafka/thirdvoter"
+	"github.com/sluicehq/sluice/internal/kafka/kafkatag"
 	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/internal/tierstore"
@@ -109,9 +109,9 @@ type PartitionRow struct {
 	End       int64   `json:"end"`   // one past the last record; -1 is unknown
 	Error     string  `json:"error,omitempty"`
 
-	ThirdVoter *thirdvoter.Voter `json:"thirdVoter,omitempty"` // only describe asks for it
-	Tier       *tierstore.Usage  `json:"tier,omitempty"`
-	Gaps       offsetgap.List    `json:"gaps,omitempty"`
+	ThirdVoter *kafkatag.ThirdVoter `json:"thirdVoter,omitempty"` // only describe asks for it
+	Tier       *tierstore.Usage     `json:"tier,omitempty"`
+	Gaps       offsetgap.List       `json:"gaps,omitempty"`
 }
 
 // TopicNames returns the name of each topic.

@@ -10,17 +10,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/internal/kafka/thirdvoter"
+	"github.com/sluicehq/sluice/internal/kafka/kafkatag"
 )
 
 // thirdVoters has the partitions of a topic that list two replicas, by index; nil for one without a third voter.
-type thirdVoters map[int32]*thirdvoter.Voter
+type thirdVoters map[int32]*kafkatag.ThirdVoter
 
 // askThirdVoters is empty for Apache Kafka, and if no broker answers: it only adds to what is shown.
 func askThirdVoters(ctx context.Context, client kmsg.Requestor, topic string) thirdVoters {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
-	req.UnknownTags.Set(thirdvoter.Tag, nil)
+	req.UnknownTags.Set(kafkatag.ThirdVoterTag, nil)
 	resp, err := req.RequestWith(ctx, client)
 	if err != nil {
 		return nil
@@ -28,7 +28,7 @@ func askThirdVoters(ctx context.Context, client kmsg.Requestor, topic string) th
 	voters := thirdVoters{}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			if voter, told := thirdvoter.Answered(&p.UnknownTags); told {
+			if voter, told := kafkatag.FindThirdVoter(&p.UnknownTags); told {
 				voters[p.Partition] = voter
 			}
 		}

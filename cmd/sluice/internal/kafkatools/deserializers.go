@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/internal/java/charsets"
-	"github.com/sluicehq/sluice/internal/java/javalocale"
+	"github.com/sluicehq/sluice/internal/java/javalib"
 )
 
 // deserializer appends the text that Java prints for data, which is not null.
@@ -34,8 +34,8 @@ var deserializers = map[string]deserializer{
 	"ShortDeserializer":   fixedSize(2, func(bits uint64) string { return fmt.Sprint(int16(bits)) }),
 	"IntegerDeserializer": fixedSize(4, func(bits uint64) string { return fmt.Sprint(int32(bits)) }),
 	"LongDeserializer":    fixedSize(8, func(bits uint64) string { return fmt.Sprint(int64(bits)) }),
-	"FloatDeserializer":   fixedSize(4, func(bits uint64) string { return javalocale.Float(math.Float32frombits(uint32(bits))) }),
-	"DoubleDeserializer":  fixedSize(8, func(bits uint64) string { return javalocale.Double(math.Float64frombits(bits)) }),
+	"FloatDeserializer":   fixedSize(4, func(bits uint64) string { return javalib.Float(math.Float32frombits(uint32(bits))) }),
+	"DoubleDeserializer":  fixedSize(8, func(bits uint64) string { return javalib.Double(math.Float64frombits(bits)) }),
 	"VoidDeserializer":    func([]byte, []byte) ([]byte, error) { return nil, errors.New("the data is not null") },
 }
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
-	"github.com/sluicehq/sluice/internal/java/javalocale"
+	"github.com/sluicehq/sluice/internal/java/javalib"
 	"github.com/sluicehq/sluice/internal/text/terminal"
 )
 
@@ -73,7 +73,7 @@ func describeQuotas(ctx context.Context, c *kadm.Client, w io.Writer, of *entiti
 	for _, q := range found {
 		var values []string
 		for _, v := range q.Values {
-			values = append(values, v.Key+"="+javalocale.Double(v.Value))
+			values = append(values, v.Key+"="+javalib.Double(v.Value))
 		}
 		fmt.Fprintf(w, "Quota configs for %s are %s\n", terminal.Escape(quotaOwner(q.Entity)), strings.Join(values, ", "))
 	}

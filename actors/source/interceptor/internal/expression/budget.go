@@ -8,11 +8,11 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/pipeline/exprjson"
+	"github.com/sluicehq/sluice/internal/pipeline/exprlib"
 )
 
 // elementSize is what an element of an array or map counts as, in bytes.
-const elementSize = exprjson.ElementSize
+const elementSize = exprlib.ElementSize
 
 type limits struct {
 	iterations, bytes int
@@ -23,8 +23,8 @@ type limits struct {
 type budget struct {
 	limits            limits
 	iterations, bytes int
-	started           time.Time          // at the first iteration
-	spellings         exprjson.Spellings // of the JSON that was decoded
+	started           time.Time         // at the first iteration
+	spellings         exprlib.Spellings // of the JSON that was decoded
 }
 
 func (b *budget) reset() {

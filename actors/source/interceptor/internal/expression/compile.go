@@ -9,7 +9,7 @@ import (
 	"github.com/expr-lang/expr/file"
 	"github.com/expr-lang/expr/vm"
 
-	"github.com/sluicehq/sluice/internal/pipeline/exprtime"
+	"github.com/sluicehq/sluice/internal/pipeline/exprlib"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -44,7 +44,7 @@ func (in *Interceptor) compile(s topologies.Settings, property string, result ex
 	}
 	b := &in.budget
 	options := []expr.Option{
-		expr.Env(&variables{}), expr.MaxNodes(nodesMax), exprtime.Date(in.zone, &in.times), exprtime.Now(in.zone),
+		expr.Env(&variables{}), expr.MaxNodes(nodesMax), exprlib.Date(in.zone, &in.times), exprlib.Now(in.zone),
 		// The library's own indent the text, and round integers to float64.
 		expr.Function("toJSON", func(args ...any) (any, error) { return b.toJSON(args[0]) }, new(func(any) string)),
 		expr.Function("fromJSON", func(args ...any) (any, error) { return b.fromJSON(args[0].(string)) }, new(func(string) any)),

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/encoding/eventtime"
-	"github.com/sluicehq/sluice/internal/java/javaprops"
+	"github.com/sluicehq/sluice/internal/java/javalib"
 )
 
 // maxValueBytes ends the expansion of variables that contain each other.
@@ -103,7 +103,7 @@ func (v variables) lookupIn(prefix, name string) (string, bool) {
 
 // builtIn returns what the JVM and log4j define themselves, or "".
 func builtIn(name string) (value string) {
-	if value, ok := javaprops.BuiltIn(name); ok {
+	if value, ok := javalib.BuiltInProperty(name); ok {
 		return value
 	}
 	switch name {

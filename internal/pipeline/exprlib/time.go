@@ -1,7 +1,4 @@
-// Package exprtime gives the time functions of github.com/expr-lang/expr a zone, and lets date()
-// read as package eventtime does. The library's takes a time without an offset, or with a name
-// such as CET, for UTC.
-package exprtime
+package exprlib
 
 import (
 	"errors"

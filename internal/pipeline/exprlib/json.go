@@ -1,5 +1,7 @@
-// Package exprjson converts between JSON and the values of an expression, within a memory budget.
-package exprjson
+// Package exprlib has what sluice adds to github.com/expr-lang/expr: JSON conversion within a memory
+// budget, and time functions with a zone. The library's own date() takes a time without an offset,
+// or with a name such as CET, for UTC; this one reads as package eventtime does.
+package exprlib
 
 import (
 	"bytes"

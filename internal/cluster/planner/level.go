@@ -1,5 +1,4 @@
-// Package level evens out counts of replicas or leaders between nodes.
-package level
+package planner
 
 import "slices"
 

@@ -1,4 +1,4 @@
-package exprjson
+package exprlib
 
 import (
 	"encoding/json"

@@ -1,5 +1,4 @@
-// Package javazone reads the names of time zones as a JVM does.
-package javazone
+package javalib
 
 import (
 	"cmp"
@@ -25,9 +24,9 @@ var shortIDs = map[string]string{
 
 var customID = regexp.MustCompile(`^GMT([+-])(\d{1,2})(?::?(\d{2}))?$`)
 
-// Load returns the zone of a Java id: a name of the time zone database, a three-letter
+// LoadZone returns the zone of a Java id: a name of the time zone database, a three-letter
 // id such as CTT, or an offset such as GMT+8 or GMT-03:30.
-func Load(id string) (*time.Location, error) {
+func LoadZone(id string) (*time.Location, error) {
 	if m := customID.FindStringSubmatch(id); m != nil {
 		hours, _ := strconv.Atoi(m[2])
 		minutes, _ := strconv.Atoi(m[3])
@@ -52,12 +51,12 @@ const (
 
 var posixRule = regexp.MustCompile(`^` + posixName + posixOffset + `(` + posixName + `(` + posixOffset + `)?(,[JM0-9./:+-]+){0,2})?$`)
 
-// FromTZ returns the zone that a JVM derives from the environment variable TZ. A Java id
+// ZoneFromTZ returns the zone that a JVM derives from the environment variable TZ. A Java id
 // comes first, so GMT+8 is east of Greenwich. Anything else has the C library's meaning:
 // a POSIX rule such as CST-8, or the path of a zone file.
-func FromTZ(tz string) (*time.Location, error) {
+func ZoneFromTZ(tz string) (*time.Location, error) {
 	tz = strings.TrimPrefix(strings.TrimPrefix(tz, ":"), "posix/")
-	zone, err := Load(tz)
+	zone, err := LoadZone(tz)
 	switch {
 	case err == nil:
 		return zone, nil

@@ -1,5 +1,4 @@
-// Package javalocale has the names of days and months that a JVM writes in a locale, and its form of a double.
-package javalocale
+package javalib
 
 import (
 	_ "embed"
@@ -20,8 +19,8 @@ type Names struct {
 	AmPm         [2]string
 }
 
-// Lookup returns the names for the values of user.language and user.country.
-func Lookup(language, country string) (*Names, error) {
+// LookupLocale returns the names for the values of user.language and user.country.
+func LookupLocale(language, country string) (*Names, error) {
 	language = strings.ToLower(language)
 	_, line, found := strings.Cut(table, "\n"+language+"_"+strings.ToUpper(country)+"=")
 	if !found {
@@ -42,14 +41,14 @@ func Lookup(language, country string) (*Names, error) {
 
 var processDefault atomic.Pointer[Names]
 
-// Default returns the names that path escapes use: English until [SetDefault] is called.
-func Default() *Names {
+// DefaultLocale returns the names that path escapes use: English until [SetDefault] is called.
+func DefaultLocale() *Names {
 	if processDefault.Load() == nil {
-		english, _ := Lookup("en", "") // always there
+		english, _ := LookupLocale("en", "") // always there
 		processDefault.CompareAndSwap(nil, english)
 	}
 	return processDefault.Load()
 }
 
-// SetDefault changes [Default].
-func SetDefault(n *Names) { processDefault.Store(n) }
+// SetDefaultLocale changes [Default].
+func SetDefaultLocale(n *Names) { processDefault.Store(n) }
