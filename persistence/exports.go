@@ -167,3 +167,18 @@ func UncheckedTransactionsKey() []byte { return keys.UncheckedTransactions() }
 
 // CopiedKey is set by a restore, and deleted by whoever has checked the store against its cluster.
 func CopiedKey() []byte { return keys.Copied() }
+
+type (
+	// TempMap is a temporary sorted map on disk, beside any Store.
+	TempMap = badgerdb.TempMap
+	// TempMapReader reads one.
+	TempMapReader = badgerdb.TempMapReader
+)
+
+// TempMapReserveBytes must be free on the volume before each TempMap.Put.
+const TempMapReserveBytes = badgerdb.TempMapReserveBytes
+
+// NewTempMap returns an empty TempMap in dir, which it replaces.
+func NewTempMap(dir string, encrypted bool) (*TempMap, error) {
+	return badgerdb.NewTempMap(dir, encrypted)
+}

@@ -1,8 +1,13 @@
 package tierstore
 
 import (
+	"cmp"
+	"context"
 	"fmt"
+	"math"
 	"slices"
+	"sync/atomic"
+	"time"
 
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -110,4 +115,65 @@ func (w *Writer) putPage(objects []Extent) (Extent, error) {
 	}
 	w.remember(page.ID, pageSuffix, content)
 	return page, nil
+}
+
+const (
+	// drainMax is how old an upload may be for a transfer to wait for it.
+	drainMax = 10 * time.Second
+	// drainPause is how long the next upload leaves to the transfer.
+	drainPause = time.Second
+)
+
+// UploadGate lets a leadership transfer wait for the end of an upload, which the next leader would
+// have to repeat. It only saves work: Raft terms keep uploads safe.
+type UploadGate struct{ began, asked atomic.Pointer[time.Time] }
+
+// Open reports that no transfer is waiting.
+func (g *UploadGate) Open() bool { return !recent(g.asked.Load(), drainPause) }
+
+// Begin notes an upload, until End.
+func (g *UploadGate) Begin() { g.began.Store(new(time.Now())) }
+
+// End ends Begin.
+func (g *UploadGate) End() { g.began.Store(nil) }
+
+// Drain reports whether a transfer can go ahead. If not, it closes the gate, and the caller asks again soon.
+func (g *UploadGate) Drain() bool {
+	if !recent(g.began.Load(), drainMax) {
+		return true
+	}
+	g.asked.Store(new(time.Now()))
+	return false
+}
+
+func recent(at *time.Time, d time.Duration) bool { return at != nil && time.Since(*at) < d }
+
+// Stage uploads the committed batches in [from, to) as the Staged copy of p, in objects of at most limit
+// bytes. It pauses after a deadline, and returns how far it has got. Any replica can continue it.
+func (t *Tier) Stage(ctx context.Context, p Partition, log Log, from, to record.Offset, limit int64, deadline time.Time) (record.Offset, error) {
+	p.Staged = true
+	f := files{tier: t, Partition: p, lineage: 1}
+	found, err := f.newestManifest(ctx, t.Settings().Incarnations[0].ID)
+	if err != nil {
+		return from, err
+	}
+	m := *cmp.Or(found.Manifest, &Manifest{Start: from, End: from})
+	w := &Writer{Reader: Reader{files: f, ctx: ctx}, log: log}
+	for due := false; m.End < to && !due; due = time.Now().After(deadline) {
+		next, err := log.Read(m.End, math.MaxInt64, 1, nil)
+		if len(next) > 0 { // a trim may have fallen inside a batch
+			to = max(to, record.Batch(next).LastOffset()+1)
+		}
+		if err == nil {
+			m, _, err = w.extend(m, to, limit, nil)
+		}
+		if err != nil {
+			return from, err
+		}
+	}
+	m.Sequence++
+	if err := f.putManifest(ctx, f.newID(0), manifestSuffix, &m); err != nil {
+		return from, err
+	}
+	return m.End, w.delete(found.id, f.copies(found.id, manifestSuffix)...)
 }

@@ -13,6 +13,7 @@ import (
 	"encoding/json"
 	"maps"
 	"regexp"
+	"slices"
 	"strconv"
 	"time"
 	"unicode/utf8"
@@ -204,4 +205,69 @@ func trailingID(line []byte) string {
 		return ""
 	}
 	return string(rest[at:])
+}
+
+// Step is an interceptor as it was when a letter was written.
+type Step struct {
+	Name string `json:"name"`
+	Kind string `json:"kind"`
+	// Digest is of its kind and settings, so it outlasts a rename.
+	Digest string `json:"digest"`
+	// Masks says that it hides secrets, and Hashes that it must not do so twice.
+	Masks  bool `json:"masks,omitempty"`
+	Hashes bool `json:"hashes,omitempty"`
+}
+
+// AwaitedMasking names the first masking interceptor of Chain that l has not passed; "" if there is none.
+func (l *Letter) AwaitedMasking() string {
+	for _, step := range l.Chain {
+		if step.Masks && !slices.Contains(l.Passed, step.Name) {
+			return step.Name
+		}
+	}
+	return ""
+}
+
+// MayBeUnmasked is all that can be told without the source. It also holds for a rejected event
+// whose Chain is unknown.
+func (l *Letter) MayBeUnmasked() bool {
+	return l.AwaitedMasking() != "" || l.Chain == nil && l.Interceptor != ""
+}
+
+// plainReasons are the codes whose reasons quote nothing of the event.
+var plainReasons = []string{
+	"parse_failed", "unparsed_line", "invalid_json", "missing_field", "invalid_time",
+	"too_many_matches", "not_text", "masked_key", "regex_timeout", "stopped", CodeDamaged,
+}
+
+// Withheld returns l without its event, and without a reason that may quote it.
+func (l Letter) Withheld() Letter {
+	l.Body, l.Headers, l.BinaryHeaders = nil, nil, nil
+	if !slices.Contains(plainReasons, l.Code) {
+		l.Reason = "withheld, since it may quote the event"
+	}
+	return l
+}
+
+// Status is what became of a letter that was redriven to a sink behind a topic channel. It crosses nodes.
+type Status string
+
+// A letter may leave its queue if it is Delivered or a Duplicate.
+const (
+	// Pending letters were not delivered, and can be sent again.
+	Pending Status = ""
+	// Delivered letters are committed, and in a lake also published.
+	Delivered Status = "delivered"
+	// Duplicate letters are of a record that the lake has, or that another letter of the batch has.
+	Duplicate Status = "duplicate"
+	// Failed letters are dead letters again. The sink has not written them to a queue.
+	Failed Status = "failed"
+)
+
+// Outcome is the answer for one letter.
+type Outcome struct {
+	Status Status `json:"status,omitempty"`
+	// Code and Reason are those of a letter that has Failed.
+	Code   string `json:"code,omitempty"`
+	Reason string `json:"reason,omitempty"`
 }

@@ -183,3 +183,96 @@ func visitAll(entries []persistence.Entry, data []byte, visit visitBatch) (more 
 	}
 	return true, nil
 }
+
+// SpaceError is the error of a pass whose copy does not fit on the disk. It wraps persistence.ErrNoSpace.
+type SpaceError struct {
+	CopyBytes int64 // an estimate
+	Err       error
+}
+
+func (e *SpaceError) Error() string { return e.Err.Error() }
+func (e *SpaceError) Unwrap() error { return e.Err }
+
+// beginRewrite reserves the space for the copy. If the whole range would not fit, it first measures
+// what stays, so that a pass that cannot fit copies nothing.
+func (r *passRun) beginRewrite(ctx context.Context, p *Pass) (err error) {
+	err = r.log.Entries(max(p.From, r.log.Start()), func(e persistence.Entry) bool {
+		if e.Last < p.To {
+			r.copyBytes += int64(e.Bytes) + persistence.RewriteOverhead
+		}
+		return e.Last < p.To
+	})
+	if err != nil {
+		return err
+	}
+	if p.rewrite, err = r.log.RewriteIn(r.copy, r.copyBytes, p.To); !errors.Is(err, persistence.ErrNoSpace) {
+		return err
+	}
+	if r.copyBytes, err = r.measure(ctx, p.Range); err == nil {
+		p.rewrite, err = r.log.RewriteIn(r.copy, r.copyBytes, p.To)
+	}
+	return err
+}
+
+// measure returns the disk space that the cleaned batches would take.
+func (r *passRun) measure(ctx context.Context, of Range) (bytes int64, err error) {
+	trial := *r.cleaner
+	err = r.eachCleaned(ctx, &trial, of, func(_ persistence.Entry, out record.Batch) error {
+		if out != nil {
+			bytes += int64(len(out)) + persistence.RewriteOverhead
+		}
+		return nil
+	})
+	return bytes, err
+}
+
+// checkSpace fails once records need the space that the pass has borrowed.
+func (r *passRun) checkSpace() error {
+	if err := r.copy.Take(0); err != nil || r.spill == nil {
+		return err
+	}
+	return r.spill.space.Take(0)
+}
+
+type progressKey struct{}
+
+// WithProgress returns a context with which a compaction pass calls step whenever it makes progress.
+func WithProgress(ctx context.Context, step func()) context.Context {
+	return context.WithValue(ctx, progressKey{}, step)
+}
+
+func progressOf(ctx context.Context) func() {
+	if step, ok := ctx.Value(progressKey{}).(func()); ok {
+		return step
+	}
+	return func() {}
+}
+
+// Unreadable counts the batches whose records could not be read. They were
+// stored without validation, and are broken or decompress past the limit.
+type Unreadable struct {
+	Batches int
+	First   error // names the offset
+}
+
+func (u *Unreadable) note(b record.Batch, err error) {
+	if u.Batches++; u.First == nil {
+		u.First = fmt.Errorf("batch at offset %d: %w", b.BaseOffset(), err)
+	}
+}
+
+// isUnreadable reports whether err is about the records inside a batch.
+func isUnreadable(err error) bool {
+	return errors.Is(err, record.ErrCorrupt) || errors.Is(err, record.ErrTooLarge)
+}
+
+// withRecords calls use with the decompressed records of b if all of them are
+// sound: half a broken batch must not supersede good records.
+func withRecords(b record.Batch, use func(records []byte) error) error {
+	return b.Expand(func(records []byte) error {
+		if err := b.CheckRecords(records); err != nil {
+			return err
+		}
+		return use(records)
+	})
+}

@@ -4,9 +4,11 @@
 package s3
 
 import (
+	"bytes"
 	"context"
 	"crypto/md5"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -182,4 +184,96 @@ func contentMD5(body *io.SectionReader) (string, error) {
 		return "", fmt.Errorf("read data to upload: %w", err)
 	}
 	return base64.StdEncoding.EncodeToString(hash.Sum(nil)), nil
+}
+
+// DeleteObjects removes up to 1,000 objects in one request, and returns the errors of single keys.
+// A missing object is no error. errors.ErrUnsupported, for the request or for a key, says that
+// Delete may work where this does not.
+func (c *Client) DeleteObjects(ctx context.Context, keys []string) (failed map[string]error, err error) {
+	objects := func(yield func(minio.ObjectInfo) bool) {
+		for _, key := range keys {
+			if !yield(minio.ObjectInfo{Key: key}) {
+				return
+			}
+		}
+	}
+	results, err := c.core.RemoveObjectsWithIter(ctx, c.Bucket, objects, minio.RemoveObjectsOptions{})
+	if err != nil {
+		return nil, c.wrap("DeleteObject", "", err)
+	}
+	failed = make(map[string]error, len(keys))
+	for _, key := range keys {
+		failed[key] = errors.ErrUnsupported // unless the response names it
+	}
+	for result := range results {
+		response := minio.ToErrorResponse(result.Err)
+		switch {
+		case result.Err == nil, response.StatusCode == 0 && response.Code == "NoSuchKey":
+			delete(failed, result.ObjectName)
+		case result.ObjectName == "": // the response cannot be parsed
+		case response.StatusCode == 0 && response.Code != "":
+			response.StatusCode = http.StatusOK
+			failed[result.ObjectName] = c.wrap("DeleteObject", result.ObjectName, response)
+		case rejectsRequest(response.StatusCode):
+			return nil, errors.ErrUnsupported
+		default:
+			return nil, c.wrap("DeleteObject", result.ObjectName, result.Err)
+		}
+	}
+	return failed, ctx.Err()
+}
+
+// rejectsRequest reports whether a store, proxy or policy may answer so to a request that it does not know.
+func rejectsRequest(status int) bool {
+	switch status {
+	case http.StatusBadRequest, http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed,
+		http.StatusRequestEntityTooLarge, http.StatusNotImplemented:
+		return true
+	}
+	return false
+}
+
+// AnyETag makes a replacement unconditional.
+const AnyETag = "*"
+
+// PutIfMatch replaces the object that has etag, or is Put if that is "". It fails with fs.ErrExist
+// if there is another object, unless the store has no conditional writes.
+func (c *Client) PutIfMatch(ctx context.Context, key, owner, etag string, data []byte) error {
+	body := io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data)))
+	if etag == "" {
+		return c.Put(ctx, key, owner, body)
+	}
+	return c.Replace(ctx, key, owner, etag, body)
+}
+
+// Replace is PutIfMatch for an object that exists.
+func (c *Client) Replace(ctx context.Context, key, owner, etag string, body *io.SectionReader) error {
+	sum, err := contentMD5(body)
+	if err != nil {
+		return err
+	}
+	options := c.createOptions(owner)
+	options.DisableContentSha256 = true // the signed Content-MD5 covers the body
+	return c.wrap("PutObject", key, c.ifMatch(etag, options, func(options minio.PutObjectOptions) error {
+		_, err := c.core.PutObject(ctx, c.Bucket, key, io.NewSectionReader(body, 0, body.Size()), body.Size(), sum, "", options)
+		return err
+	}))
+}
+
+// CompleteIfMatch is to Complete what Replace is to Put.
+func (c *Client) CompleteIfMatch(ctx context.Context, u Upload, parts []Part, etag string) error {
+	options := minio.PutObjectOptions{ServerSideEncryption: c.customerKey()}
+	return c.wrap("PutObject (complete upload)", u.Key, c.ifMatch(etag, options, c.completion(ctx, u, parts)))
+}
+
+// ifMatch makes a write with If-Match, and again without if the store does not implement that.
+func (c *Client) ifMatch(etag string, options minio.PutObjectOptions, write func(minio.PutObjectOptions) error) error {
+	if etag != AnyETag && c.ConditionalWrites() {
+		conditional := options
+		conditional.SetMatchETag(etag)
+		if err := write(conditional); !notImplemented(err) {
+			return err
+		}
+	}
+	return write(options)
 }

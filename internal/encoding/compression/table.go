@@ -4,9 +4,11 @@
 package compression
 
 import (
+	"archive/zip"
 	stdbzip2 "compress/bzip2"
 	stdflate "compress/flate"
 	stdzlib "compress/zlib"
+	"fmt"
 	"io"
 
 	"github.com/dsnet/compress/bzip2"
@@ -14,6 +16,7 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zlib"
 	"github.com/klauspost/compress/zstd"
+	"github.com/mikelolasagasti/xz"
 	"github.com/pierrec/lz4/v4"
 )
 
@@ -105,3 +108,21 @@ func newBzip2Writer() (stream, error) {
 }
 
 func (w bzip2Writer) Reset(out io.Writer) { _ = w.Writer.Reset(out) } // never fails
+
+// OpenXZ refuses a dictionary of over 64 MiB, which is that of xz -9.
+func OpenXZ(in io.Reader) (io.ReadCloser, error) {
+	r, err := xz.NewReader(in, xz.DefaultDictMax)
+	return io.NopCloser(r), err
+}
+
+// OpenZip reads the only file of a zip archive of that size.
+func OpenZip(in io.ReaderAt, size int64) (io.ReadCloser, error) {
+	archive, err := zip.NewReader(in, size)
+	if err != nil {
+		return nil, err
+	}
+	if len(archive.File) != 1 {
+		return nil, fmt.Errorf("the archive has %d files, not one", len(archive.File))
+	}
+	return archive.File[0].Open()
+}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/japanese"
@@ -104,3 +105,18 @@ func Names() []string {
 	slices.Sort(names)
 	return slices.Compact(names)
 }
+
+var processDefault atomic.Pointer[Charset]
+
+// Default is what a JVM's file.encoding is to Flume: the set of the components that
+// cannot name one. It is UTF-8 until [SetDefault] is called.
+func Default() *Charset {
+	if c := processDefault.Load(); c != nil {
+		return c
+	}
+	utf8, _ := Lookup("") // always there
+	return utf8
+}
+
+// SetDefault changes [Default] for the components that are made afterwards.
+func SetDefault(c *Charset) { processDefault.Store(c) }

@@ -4,6 +4,7 @@
 package filter
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"github.com/expr-lang/expr/vm"
 
 	"github.com/sluicehq/sluice/internal/pipeline/exprlib"
+	"github.com/sluicehq/sluice/internal/schema"
 )
 
 // The limits of an expression, and of its evaluation on one record.
@@ -209,4 +211,27 @@ func (f *Filter) describe(err error) *Error {
 	}
 	e.Message = strings.ToValidUTF8(e.Message, "?")
 	return e
+}
+
+// Decode replaces a key or value that has a schema id by its JSON, and says how that went.
+// The record's topic is that of its header "topic".
+func (r *Record) Decode(ctx context.Context, d *schema.Decoder) (key, value *schema.Decoding) {
+	return r.DecodeFrom(ctx, d, string(r.lastHeader("topic")))
+}
+
+// DecodeFrom is Decode for a record of a known topic.
+func (r *Record) DecodeFrom(ctx context.Context, d *schema.Decoder, topic string) (key, value *schema.Decoding) {
+	stored := schema.Record{Key: r.Key, KeyID: r.lastHeader(schema.KeyHeader), Value: r.Value, ValueID: r.lastHeader(schema.ValueHeader)}
+	r.Key, key = d.Topic(topic).ShowKey(ctx, stored)
+	r.Value, value = d.Topic(topic).Show(ctx, stored.Value, stored.ValueID)
+	return key, value
+}
+
+func (r *Record) lastHeader(name string) (value []byte) {
+	for _, h := range r.Headers {
+		if h.Key == name {
+			value = h.Value
+		}
+	}
+	return value
 }

@@ -19,6 +19,8 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"time"
@@ -206,4 +208,16 @@ func (g *Guard) change(f *os.File, now, want tables) error {
 		}
 	}
 	return g.fsync(f)
+}
+
+var goroutineIDs = regexp.MustCompile(`(?s)^goroutine (\d+)(?:.*?\ncreated by \S+ in goroutine (\d+))?`)
+
+// goroutines returns the ids of the caller and of its creator. Nothing else ties a
+// subcompaction's log line to the write of the MANIFEST, and several compactions run at once.
+func goroutines() (self, creator string) {
+	m := goroutineIDs.FindSubmatch(debug.Stack())
+	if m == nil {
+		return "", ""
+	}
+	return string(m[1]), string(m[2])
 }

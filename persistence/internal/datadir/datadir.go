@@ -6,9 +6,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 
 	"github.com/sluicehq/sluice/internal/durable"
@@ -157,4 +159,70 @@ func (dd *Dir) Damaged(doubts ...health.Doubt) error {
 		doubts = append(doubts, dd.SurveyLogs()...)
 	}
 	return &health.ErrDamaged{Dir: dd.Path, Doubts: doubts}
+}
+
+// RemoveLeftovers deletes from dir, which is Badger's or a copy of it, the files that the clean stop has not
+// listed. A copy in two passes leaves them, and Badger would replay an old memtable's log, which brings
+// deleted keys back. The caller has made sure that there was no start since that stop.
+func (dd *Dir) RemoveLeftovers(dir string) error {
+	b, _ := os.ReadFile(filepath.Join(dd.Path, "sums")) // CheckSums reports the error
+	listed, ok := parseSums(b)
+	if _, hasBadger := listed[filepath.Join("badger", "MANIFEST")]; !ok || !hasBadger { // sums follows no symbolic link
+		return nil
+	}
+	files, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	for _, f := range files {
+		_, known := listed[filepath.Join("badger", f.Name())]
+		if known || !f.Type().IsRegular() || !slices.Contains([]string{".mem", ".vlog", ".sst"}, filepath.Ext(f.Name())) {
+			continue
+		}
+		if err := os.Remove(filepath.Join(dir, f.Name())); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+const (
+	progressBytes = 1 << 20 // between two reports
+	frameOverhead = 100     // about what a batch takes in segments besides its payload
+)
+
+// Pass is one reading of the store by Check or Repair, for Options.Progress. A nil one reports nothing.
+type Pass struct {
+	report                func(step string, done, total int64)
+	step                  string
+	done, reported, total int64
+}
+
+func (dd *Dir) BeginPass(step string) *Pass {
+	if dd.Progress == nil {
+		return nil
+	}
+	p := &Pass{report: dd.Progress, step: step}
+	_ = filepath.Walk(dd.SegmentDir(), func(path string, info fs.FileInfo, err error) error {
+		if err == nil && info.Mode()&fs.ModeSymlink != 0 {
+			info, err = os.Stat(path)
+		}
+		if err == nil && !info.IsDir() {
+			p.total += info.Size()
+		}
+		return nil // it is an estimate
+	})
+	p.report(step, 0, p.total)
+	return p
+}
+
+// Read counts a batch of so many bytes.
+func (p *Pass) Read(bytes int) {
+	if p == nil {
+		return
+	}
+	if p.done += int64(bytes) + frameOverhead; p.done-p.reported >= progressBytes {
+		p.reported = p.done
+		p.report(p.step, p.done, max(p.total, p.done))
+	}
 }

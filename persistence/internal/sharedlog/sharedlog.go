@@ -14,9 +14,12 @@
 package sharedlog
 
 import (
+	"os"
 	"sync"
 	"sync/atomic"
+	"time"
 
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/persistence/internal/logindex"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -126,4 +129,113 @@ func Batch(f *segment.Frame) (batch segment.Frame, ok bool) {
 	batch.GID, batch.End = f.Shares[0].GID, segment.Position{}
 	batch.Shares, batch.Meta, batch.Payload = nil, nil, nil
 	return batch, true
+}
+
+const (
+	// A node is busy while it takes busyBytes of partitions' batches in a busyWindow. Below that rate
+	// Badger's compactions cost little.
+	busyBytes  = 1 << 20
+	busyWindow = 500 * time.Millisecond
+)
+
+// Load decides whether small batches go to a shared segment instead of Badger.
+type Load struct {
+	began     time.Time // the current window
+	bytes     int64
+	busyUntil time.Time
+}
+
+// Busy counts a group commit of so many bytes, and reports whether it is to be shared.
+func (l *Load) Busy(now time.Time, bytes int64) bool {
+	if now.Sub(l.began) >= busyWindow {
+		l.began, l.bytes = now, 0
+	}
+	if l.bytes += bytes; l.bytes >= int64(period.Bytes(busyBytes)) {
+		l.busyUntil = l.began.Add(2 * busyWindow)
+	}
+	return now.Before(l.busyUntil)
+}
+
+const (
+	// prefillBytes of zeros are written at a time, while commits average up to smallCommit.
+	prefillBytes = 128 << 10
+	smallCommit  = 16 << 10
+	pageBytes    = 4 << 10
+)
+
+// prefill decides when zeros are written ahead of the frames. An fsync of blocks that the file
+// already has commits no metadata. fallocate would not do: its blocks are marked as written later.
+type prefill struct {
+	end    segment.Position // of the last commit
+	filled int64            // where the zeros in that file end
+	usual  int64            // bytes of a commit, a moving average
+}
+
+// after returns the range to fill after a commit that reaches to end. It never begins before end.
+func (p *prefill) after(end segment.Position) (from, to int64) {
+	if end.Segment != p.end.Segment {
+		p.end.Offset, p.filled = 0, 0
+	}
+	p.usual += (end.Offset - p.end.Offset - p.usual) / 8
+	p.end = end
+	if end.Offset < p.filled || !p.small() {
+		return 0, 0
+	}
+	p.filled = end.Offset - end.Offset%pageBytes + prefillBytes
+	return end.Offset, p.filled
+}
+
+func (p *prefill) small() bool { return p.usual <= smallCommit }
+
+var zeroPage [pageBytes]byte
+
+// writeZeros ignores errors: frames do not need the zeros, and the fsync reports a failing disk.
+func (l *Log) writeZeros() {
+	end := l.Segments.End()
+	from, to := l.prefill.after(end)
+	if to = min(to, l.opt.Bytes); from >= to {
+		return
+	}
+	f, err := os.OpenFile(l.Segments.Path(end.Segment), os.O_WRONLY, 0)
+	if err != nil {
+		return
+	}
+	// A larger write would make large folios, which every small commit dirties whole.
+	for n := 0; from < to && err == nil; from += int64(n) {
+		n, err = f.WriteAt(zeroPage[from%pageBytes:], from)
+	}
+	_ = f.Close()
+}
+
+const (
+	// With appends in flight to so many logs, an fsync for each can cost more than copying their
+	// small batches once more. That counts for the next spreadWrites writes.
+	severalLogs  = 4
+	manyLogs     = 32
+	spreadWrites = 1024
+
+	// DeepBytes in flight to each of several logs are worth its own fsync. One producer with Java's
+	// defaults averages less: it has up to five batches of 16 KiB in flight to a partition.
+	DeepBytes = 64 << 10
+)
+
+// Spread decides whether busy logs share an fsync, or write their small batches only once.
+type Spread struct {
+	severalUntil, manyUntil uint64 // numbers of writes
+}
+
+// Note is told how many logs have appends in flight when the write with this number arrives.
+func (s *Spread) Note(write uint64, logs int) {
+	if logs >= severalLogs {
+		s.severalUntil = write + spreadWrites
+	}
+	if logs >= manyLogs {
+		s.manyUntil = write + spreadWrites
+	}
+}
+
+// Shares decides for a log that usually has so many bytes in flight. When packing is behind, the
+// disk is short of bandwidth, and only many logs still gain.
+func (s *Spread) Shares(write uint64, usualBytes int64, behind bool) bool {
+	return write < s.manyUntil || write < s.severalUntil && usualBytes < DeepBytes && !behind
 }
