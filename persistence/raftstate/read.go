@@ -69,8 +69,7 @@ func (s *State) readRun(r *reading) error {
 		return nil
 	}
 	e, err := s.find(index)
-	var left *leftOut
-	if errors.As(err, &left) {
+	if left, ok := errors.AsType[*leftOut](err); ok {
 		g, err := s.gapAround(index, left.at)
 		if err != nil {
 			return err

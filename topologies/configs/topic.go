@@ -6,11 +6,7 @@ import (
 	"time"
 )
 
-const (
-	longMax = "9223372036854775807"
-	// MaxMessageBytes is Kafka's default for the largest batch of a topic.
-	MaxMessageBytes = 1048588
-)
+const longMax = "9223372036854775807"
 
 // Topic is the table of the configs of topics.
 var Topic = join(topicHonoured, topicSchemas, topicThrottles, topicTiering, topicNoEffect, topicRefused)

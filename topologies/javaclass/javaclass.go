@@ -144,8 +144,3 @@ func (s *survey) hintForMissing(set *kinds.Set, c kinds.Category, name string) s
 	}
 	return s.howToAdd()
 }
-
-// Unsupported returns nil.
-//
-// Deprecated: a Java class can run in every category.
-func Unsupported(*kinds.Set, kinds.Category, string) *kinds.Refusal { return nil }

@@ -47,8 +47,8 @@ func (e *Error) Is(target error) bool {
 }
 
 func hasCode(err error, codes ...string) bool {
-	var e *Error
-	return errors.As(err, &e) && slices.Contains(codes, e.Code)
+	e, ok := errors.AsType[*Error](err)
+	return ok && slices.Contains(codes, e.Code)
 }
 
 // MustStartOver says that err rules out completing a multipart upload, however often that
@@ -60,8 +60,8 @@ func MustStartOver(err error) bool {
 // MayRefuseKey says that err may be due to the key: a name that the store does not take, or
 // a policy for its prefix. Only another key that works shows that it is.
 func MayRefuseKey(err error) bool {
-	var e *Error
-	if !errors.As(err, &e) {
+	e, ok := errors.AsType[*Error](err)
+	if !ok {
 		return false
 	}
 	switch e.Code {

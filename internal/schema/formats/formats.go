@@ -91,7 +91,7 @@ func decode(s schema.Schema, payload []byte) ([]byte, error) {
 	return v.AppendTypedJSON(make([]byte, 0, min(2*len(payload)+256, 64<<10)))
 }
 
-// Incompatibilities lists why next, of a format, may not follow the earlier versions, which are in ascending order.
+// Incompatibilities lists why next, of a format, may not follow the preceding schemas, which are in ascending order.
 func Incompatibilities(level, format string, next schema.Schema, earlier []schema.Version, parse func(schema.Version) (schema.Schema, error)) (problems []string, _ error) {
 	direction, transitive := strings.CutSuffix(level, "_TRANSITIVE")
 	if direction == "NONE" {

@@ -204,7 +204,7 @@ func (p *Snapshot) Keys(fn func([]layout.KV) error) error {
 		return &health.ErrDamaged{Dir: p.s.Dir.Path, Doubts: []health.Doubt{{What: "two reads of Badger returned different keys"}}}
 	}
 	return p.use(func() error {
-		p.txn.Close() // Badger may drop old versions again
+		p.txn.Close() // Badger may drop overwritten values again
 		// An iterator skips a damaged block without an error.
 		if err := p.s.KV.VerifyTables(); err != nil {
 			return &health.ErrDamaged{Dir: p.s.Dir.Path, Doubts: []health.Doubt{{What: err.Error()}}}

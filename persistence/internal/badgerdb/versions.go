@@ -121,7 +121,7 @@ func (v *versions) commit(txn *badger.Txn, sync func() error) error {
 	return nil
 }
 
-// IsOpen reports whether t still keeps old versions.
+// IsOpen reports whether t still keeps overwritten values.
 func (t *ReadTxn) IsOpen() bool { return t.versions != nil }
 
 // pinFor is ample for the flush of a memtable.

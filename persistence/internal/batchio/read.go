@@ -126,8 +126,8 @@ func Scrub(l *index.Log, from, to record.Offset, limit int) (next record.Offset,
 		case l.ChangedSince(seen), errors.Is(err, index.ErrCut):
 			continue // the batches were moved or replaced meanwhile
 		}
-		var d *health.ErrDamaged
-		if !errors.As(err, &d) {
+		d, ok := errors.AsType[*health.ErrDamaged](err)
+		if !ok {
 			return from, 0, err
 		}
 		if doubt := d.Doubts[0]; l.Start() == start || doubt.First >= l.Start() {

@@ -212,8 +212,7 @@ func (l *Log) Lacks(first, next record.Offset, what string) error {
 // Lasting notes that what err says is so: it was read again. On a running node, what a failed disk
 // explains is no damage.
 func (l *Log) Lasting(err error) error {
-	var d *health.ErrDamaged
-	if errors.As(err, &d) {
+	if d, ok := errors.AsType[*health.ErrDamaged](err); ok {
 		if l.Health.Live.Load() && l.Placement.Verify() != nil {
 			return l.Placement.Failure()
 		}

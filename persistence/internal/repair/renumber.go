@@ -59,9 +59,7 @@ func mendEntries(l *index.Log, v *survey.Log, p *datadir.Pass, head []byte, abor
 		l.SetLast(layout.EntryID{Term: l.LastEntry().Term})
 	}
 	last := l.LastEntry()
-	if v.LastEntry.Index > last.Index {
-		last.Index = v.LastEntry.Index
-	}
+	last.Index = max(last.Index, v.LastEntry.Index)
 	last.Term = max(last.Term, v.LastEntry.Term)
 	last.Index += recovery.DoubtSkip
 	m := layout.Mark{EntryID: last, Next: l.Next()}
