@@ -181,7 +181,7 @@ to a lasting directory outside, and name that with --data.`,
 A channel's backlog is not on the disk that its dataDirs names.
 
 All channels of an agent share one store, which lies on one disk. A new one is in the first
-of dataDirs. One that an earlier release made stays where it is: stop the agent, and move
+of dataDirs. One that exists already stays where it is: stop the agent, and move
 the store with mv to the path in the warning. If dataDirs name several disks, leave room for
 the whole backlog on the store's, or split the file into an agent for each disk.`,
 

@@ -15,7 +15,7 @@ func Decode(batch []byte) (*Slab, error) { return DefaultLimits.Decode(batch) }
 //
 // Whose the bytes are: when Decode succeeds they belong to the slab, and the
 // caller does not touch them again. Uncompressed records are not copied, bodies
-// and headers are positions in batch; the last Release gives it to the buffer
+// and headers are positions in batch; the final Release gives it to the buffer
 // pool (GetBuffer), as Decode does at once after decompressing. So batch must
 // be a buffer of its own, not a part of one that others use. On an error
 // nothing is taken and batch stays the caller's.

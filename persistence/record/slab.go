@@ -15,7 +15,7 @@ import (
 //
 // A slab has one writer at a time: the source, then its interceptors. Once it
 // has been handed to a channel nobody changes it, and everyone who keeps it
-// holds a reference (Retain, Release). The last Release gives the buffer back
+// holds a reference (Retain, Release). The final Release gives the buffer back
 // to the pool: bytes read from a slab must not be used after that.
 type Slab struct {
 	mem    *memory

@@ -17,8 +17,8 @@ var flumeDefaults = map[Side][]string{
 }
 
 // classicGroupDefaults are those that group.protocol = consumer leaves to the broker.
-// Flume offers only range; the second assignor is the one that earlier versions of
-// sluice offer, so that a group can be shared with either.
+// Flume offers only range, and a franz-go consumer with its defaults only cooperative-sticky.
+// Offering both lets a group be shared with either.
 var classicGroupDefaults = []string{"session.timeout.ms=10000", "partition.assignment.strategy=range,cooperative-sticky"}
 
 func defaults(side Side, s topologies.Settings, prefix string) (settings []Setting) {
