@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/cmd/sluice/internal/sourcecmd"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/datadir"
 	"github.com/sluicehq/sluice/internal/pipeline/rewind"
 	"github.com/sluicehq/sluice/runtime/config"
 )
@@ -67,18 +67,18 @@ to a node or an edge host, stop that, and give its --data in place of -f.`,
 }
 
 // findStopped finds the store of the agent that the flags name. It creates and claims none.
-func (f *agentFlags) findStopped(cmd *cobra.Command) (sourcecmd.Stopped, error) {
+func (f *agentFlags) findStopped(cmd *cobra.Command) (datadir.Stopped, error) {
 	if !slices.ContainsFunc([]string{"conf-file", "conf-uri", "zkConnString"}, cmd.Flags().Changed) {
 		f.node.standard["allow-exec"] = "false" // as for all that is deployed
 		properties, cfg, err := f.setUp(cmd)
 		if err == nil && (cfg.Dir == "" || f.name == "") {
 			err = &cli.UsageError{Err: errors.New("want -n AGENT, and its -f FILE or the --data of its node or edge host")}
 		}
-		return sourcecmd.Stopped{Name: f.name, Node: cfg, Properties: properties}, err
+		return datadir.Stopped{Name: f.name, Node: cfg, Properties: properties}, err
 	}
 	t, def, cfg, err := loadForImport(cmd, f)
 	if err != nil {
-		return sourcecmd.Stopped{}, err
+		return datadir.Stopped{}, err
 	}
 	if cfg.Dir == "" || config.IsImageData(f.node.origins) {
 		f.dryRun = true
@@ -86,10 +86,10 @@ func (f *agentFlags) findStopped(cmd *cobra.Command) (sourcecmd.Stopped, error) 
 		cfg.LogLevel = "warn"
 		store, err := f.findStore(cmd, cfg, def, t)
 		if err != nil {
-			return sourcecmd.Stopped{}, err
+			return datadir.Stopped{}, err
 		}
 		defer store.Release()
 		cfg.Dir = store.Dir
 	}
-	return sourcecmd.Stopped{Name: f.name, Node: cfg, Agent: &t.Agents[0]}, nil
+	return datadir.Stopped{Name: f.name, Node: cfg, Agent: &t.Agents[0]}, nil
 }

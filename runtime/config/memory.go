@@ -7,8 +7,6 @@ import (
 	"runtime/debug"
 
 	"github.com/dustin/go-humanize"
-
-	"github.com/sluicehq/sluice/runtime/internal/memlimit"
 )
 
 // Memory is how much memory a node may use, in bytes. Zero is the default.
@@ -28,7 +26,7 @@ const (
 // if that is lower, between 16 and 512 MiB.
 func (m Memory) WithDefaults() Memory {
 	if m.Limit == 0 {
-		m.Limit = memlimit.Detect(os.DirFS("/"))
+		m.Limit = detectMemoryLimit(os.DirFS("/"))
 	}
 	if m.Budget == 0 {
 		usable := debug.SetMemoryLimit(-1) // only reads it

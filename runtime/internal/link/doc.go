@@ -23,8 +23,7 @@
 //	mirror             links and their topics in an image of the metadata
 //	session            this node and its peers; one goroutine's work on a link
 //
-// Three small ones decide what moves: moved (ACLs and other items), shares (share groups) and
-// txnmove (transactional ids).
+// Package moved decides which ACLs and other items follow a promoted topic.
 //
 // A function that takes a syncer.Turn needs the link's turn.
 package link

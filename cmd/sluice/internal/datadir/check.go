@@ -1,4 +1,5 @@
-// Package datadir checks, repairs, backs up, restores and recovers a node's data directory.
+// Package datadir checks, repairs, backs up, restores and recovers a node's data directory,
+// and rewinds the sources in it.
 package datadir
 
 import (

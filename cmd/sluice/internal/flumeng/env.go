@@ -1,6 +1,7 @@
 // Package flumeng does for sluice what Flume's start script and the JVM do before an
 // agent runs: it reads flume-ng's command line, runs flume-env.sh, and applies Java's
-// system properties.
+// system properties. It also makes the agent appear in ps and jps as Flume does: scripts
+// look there for the process to stop, and start another if they find none.
 package flumeng
 
 import (

@@ -1,5 +1,6 @@
 // Package kubernetes is the controller behind the Helm chart: it checks an upgrade, replaces a
-// StatefulSet's pods, scales the cluster with it, and keeps the chart's Secrets.
+// StatefulSet's pods, scales the cluster with it, and keeps the chart's Secrets. It also writes
+// what a pod starts with: settings, certificates and initial users.
 package kubernetes
 
 import (

@@ -7,7 +7,6 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kubernetes"
-	"github.com/sluicehq/sluice/cmd/sluice/internal/kubernetescmd/podfiles"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/users"
 )
 
@@ -44,7 +43,7 @@ The node has the pod's name, and its broker id is the pod's ordinal plus 1.`,
   sluice kubernetes prepare /run/sluice --pod s-3 --internal s-3.nodes:9092 --ca /ca --users /users`,
 		Args: cobra.ExactArgs(1),
 	}
-	var p podfiles.Pod
+	var p kubernetes.Pod
 	flags := cmd.Flags()
 	flags.StringVar(&p.Name, "pod", "", "the pod's name")
 	flags.IntVar(&p.BootstrapNodes, "bootstrap-nodes", 3, "how many pods start a new cluster")
@@ -90,7 +89,7 @@ If not, only the listener external serves tls.crt, and the link is to cluster-ca
   sluice kubernetes trust /run/sluice --service sluice.shop.svc.cluster.local --tls /mnt`,
 		Args: cobra.ExactArgs(1),
 	}
-	var c podfiles.OwnCertificate
+	var c kubernetes.OwnCertificate
 	cmd.Flags().StringVar(&c.Dir, "tls", "/etc/sluice", "directory with tls.crt, cluster-ca.crt and perhaps ca.crt")
 	cmd.Flags().StringVar(&c.Service, "service", "", "the Service's host name")
 	cmd.RunE = func(_ *cobra.Command, args []string) error { return c.LinkTrust(args[0]) }

@@ -15,7 +15,6 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/harness"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/report"
-	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/schedule"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/standin"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/testfile"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/verdict"
@@ -53,7 +52,7 @@ func runFaults(ctx context.Context, h *harness.Harness, test *testfile.Test, res
 	if len(r.history.Route.Destinations) == 0 {
 		return harness.Problems{{Pos: test.Load.Pos, Message: fmt.Sprintf("no sink gets the events of %s", test.Load.To), Hint: "add a sink to its channel"}}
 	}
-	steps, err := schedule.Expand(test.Faults, test.Load.Duration, *result.Seed, r.targets())
+	steps, err := Schedule(test.Faults, test.Load.Duration, *result.Seed, r.targets())
 	if err != nil {
 		return err
 	}
@@ -88,8 +87,8 @@ func (r *faultRun) route() *verdict.Route {
 	return verdict.NewRoute(r.Topology, r.entry.Sources, only)
 }
 
-func (r *faultRun) targets() schedule.Targets {
-	t := schedule.Targets{Nodes: r.NodeNames()}
+func (r *faultRun) targets() FaultTargets {
+	t := FaultTargets{Nodes: r.NodeNames()}
 	for _, stage := range r.history.Route.Stages() {
 		if t.Actors = append(t.Actors, stage.Actor()); stage.Kind.Category == kinds.Sink {
 			t.Sinks = append(t.Sinks, stage.Actor())
@@ -99,7 +98,7 @@ func (r *faultRun) targets() schedule.Targets {
 }
 
 // run sends the load under the faults, and drains the topology. If that fails, stuck says why.
-func (r *faultRun) run(ctx context.Context, steps []schedule.Step) (stuck string, err error) {
+func (r *faultRun) run(ctx context.Context, steps []FaultStep) (stuck string, err error) {
 	r.history.Start = time.Now()
 	r.sender = &sender{load: r.test.Load, entry: r.entry, start: r.history.Start}
 	sending, stopSending := context.WithCancel(ctx)
@@ -143,7 +142,7 @@ func (r *faultRun) run(ctx context.Context, steps []schedule.Step) (stuck string
 }
 
 // inject runs the schedule, and watches the nodes meanwhile.
-func (r *faultRun) inject(ctx context.Context, steps []schedule.Step) error {
+func (r *faultRun) inject(ctx context.Context, steps []FaultStep) error {
 	group, ctx := errgroup.WithContext(ctx)
 	r.history.Faults = make([]verdict.Fault, len(steps))
 	var faults sync.WaitGroup
@@ -167,7 +166,7 @@ func (r *faultRun) inject(ctx context.Context, steps []schedule.Step) error {
 	return group.Wait()
 }
 
-func (r *faultRun) injectOne(ctx context.Context, step schedule.Step, record *verdict.Fault) error {
+func (r *faultRun) injectOne(ctx context.Context, step FaultStep, record *verdict.Fault) error {
 	if !backoff.Sleep(ctx, time.Until(r.history.Start.Add(step.At))) {
 		return ctx.Err()
 	}
@@ -267,7 +266,7 @@ func (r *faultRun) observe(ctx context.Context, deadLetters bool) (*verdict.Obse
 }
 
 // missedAgents warns if all faults of single nodes hit nodes on which no agent ran.
-func (r *faultRun) missedAgents(steps []schedule.Step) []string {
+func (r *faultRun) missedAgents(steps []FaultStep) []string {
 	var hit []string
 	for _, s := range steps {
 		if !s.Fault.Kind.TargetsActor() && !s.Fault.Kind.TargetsNetwork() && s.Fault.Kind != chaos.CorruptRecord {

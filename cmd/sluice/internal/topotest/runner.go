@@ -1,7 +1,7 @@
 // Package topotest runs the tests of a topology on throwaway nodes, for sluice test.
 //
 // Its subpackages read test files (testfile), replace production by stand-ins (standin), run
-// the nodes (harness), plan faults (schedule), judge (match, verdict) and print (report).
+// the nodes (harness), check the results (match, verdict) and print (report).
 package topotest
 
 import (

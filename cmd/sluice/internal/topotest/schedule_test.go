@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/schedule"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/testfile"
 	"github.com/sluicehq/sluice/internal/chaos"
 )
@@ -20,9 +20,9 @@ func TestScheduleDependsOnlyOnTheSeed(t *testing.T) {
 		faults = append(faults, testfile.Fault{At: time.Second, Every: time.Second, Spec: chaos.Fault{Kind: kind, For: chaos.Duration(lasts)}})
 	}
 	faults = append(faults, testfile.Fault{At: 3 * time.Second, Spec: chaos.Fault{Kind: chaos.PauseNode, Nodes: []string{"n2"}}})
-	targets := schedule.Targets{Nodes: []string{"n1", "n2", "n3"}, Actors: []string{"r1", "c1", "k1"}, Sinks: []string{"k1"}}
-	expand := func(seed uint64) []schedule.Step {
-		steps, err := schedule.Expand(faults, 30*time.Second, seed, targets)
+	targets := topotest.FaultTargets{Nodes: []string{"n1", "n2", "n3"}, Actors: []string{"r1", "c1", "k1"}, Sinks: []string{"k1"}}
+	expand := func(seed uint64) []topotest.FaultStep {
+		steps, err := topotest.Schedule(faults, 30*time.Second, seed, targets)
 		if err != nil {
 			t.Fatal(err)
 		}

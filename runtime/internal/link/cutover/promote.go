@@ -16,9 +16,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/link/mirror"
 	"github.com/sluicehq/sluice/runtime/internal/link/moved"
 	"github.com/sluicehq/sluice/runtime/internal/link/session"
-	"github.com/sluicehq/sluice/runtime/internal/link/shares"
 	"github.com/sluicehq/sluice/runtime/internal/link/syncer"
-	"github.com/sluicehq/sluice/runtime/internal/link/txnmove"
 )
 
 // promotion is one attempt of promote, up to its decision: a sync pass, the checks, and the final copies.
@@ -36,8 +34,8 @@ type promotion struct {
 	ends   cluster.Offsets
 	groups map[string]*cluster.Group
 
-	transactions txnmove.Plan             // checkTransactions sets it
-	shareStates  map[string]shares.States // by group; checkShareGroups sets them
+	transactions txnPlan                // checkTransactions sets it
+	shareStates  map[string]shareStates // by group; checkShareGroups sets them
 }
 
 // promotionStep refuses a promotion with fail, or with waitFor. An error also skips the later steps.

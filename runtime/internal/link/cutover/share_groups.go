@@ -20,14 +20,13 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/link/finding"
 	"github.com/sluicehq/sluice/runtime/internal/link/mirror"
 	"github.com/sluicehq/sluice/runtime/internal/link/session"
-	"github.com/sluicehq/sluice/runtime/internal/link/shares"
 )
 
 // shareGroup is a share group in one cluster, with its progress in some topics.
 type shareGroup struct {
 	name     string
 	active   bool // it has members
-	progress shares.Group
+	progress groupProgress
 }
 
 // readShareGroups returns the link's share groups in c that use a partition of ends.
@@ -62,7 +61,7 @@ func readShareGroups(ctx context.Context, s *session.Session, c *cluster.Cluster
 
 // read gets as much as the link's user may see.
 func (g *shareGroup) read(ctx context.Context, c *cluster.Cluster, ends cluster.Offsets, isKafka bool) (err error) {
-	g.progress, err = shares.Describe(ctx, c, g.name, keyOf(ends))
+	g.progress, err = describeShareGroup(ctx, c, g.name, keyOf(ends))
 	if err != nil || !isKafka {
 		return err
 	}
@@ -89,7 +88,7 @@ func shareRemedy(s *session.Session) string {
 
 // noteHiddenState names a group of which the source tells only start offsets and lag.
 func noteHiddenState(s *session.Session, g shareGroup) {
-	if slices.ContainsFunc(slices.Collect(maps.Values(g.progress)), func(p shares.Progress) bool { return !p.Whole }) {
+	if slices.ContainsFunc(slices.Collect(maps.Values(g.progress)), func(p shareProgress) bool { return !p.Whole }) {
 		s.Note("the link cannot read which records share group %s has acknowledged, so promote may need it to have no lag; %s", g.name, shareRemedy(s))
 	}
 }
@@ -198,10 +197,10 @@ func checkShareGroups(ctx context.Context, p *promotion) error {
 	if err != nil {
 		return fmt.Errorf("read the share groups here: %w", err)
 	}
-	p.shareStates = map[string]shares.States{}
+	p.shareStates = map[string]shareStates{}
 	p.groups = maps.Clone(p.groups) // the next attempt compares the source with the original
 	for name, theirs := range source {
-		move := shares.PlanMove(theirs.progress, here[name].progress, p.ends)
+		move := planShareMove(theirs.progress, here[name].progress, p.ends)
 		reportShareMove(p, theirs, move)
 		p.groups[name] = theirs.startingAt(move.States)
 		p.shareStates[name] = move.States
@@ -214,7 +213,7 @@ func checkShareGroups(ctx context.Context, p *promotion) error {
 	return nil
 }
 
-func (g shareGroup) startingAt(states shares.States) *cluster.Group {
+func (g shareGroup) startingAt(states shareStates) *cluster.Group {
 	started := &cluster.Group{Name: g.name, Protocol: cluster.ShareProtocol, Active: g.active, Commits: map[partition.ID]cluster.Commit{}}
 	for id, state := range states {
 		started.Commits[id] = cluster.Commit{Offset: state.Start}
@@ -222,7 +221,7 @@ func (g shareGroup) startingAt(states shares.States) *cluster.Group {
 	return started
 }
 
-func reportShareMove(p *promotion, g shareGroup, move shares.Move) {
+func reportShareMove(p *promotion, g shareGroup, move shareMove) {
 	if g.active && p.groups[g.name] == nil && !p.request.AllowActive { // checkClients sees only groups with offsets
 		p.waitFor("", fmt.Errorf("group %s still consumes at the source; stop it, or pass --allow-active-groups to let it repeat records", g.name))
 	}
@@ -241,14 +240,14 @@ func reportShareMove(p *promotion, g shareGroup, move shares.Move) {
 
 // beginAtEnds adds states for a group that starts at the latest offset. Kafka stores none before the
 // first acknowledgement, so the group would skip what is produced here before its first fetch.
-func beginAtEnds(ctx context.Context, p *promotion, name string, move shares.Move) error {
+func beginAtEnds(ctx context.Context, p *promotion, name string, move shareMove) error {
 	if len(move.NotBegun) == 0 || p.Export.Cluster != "" {
 		return nil
 	}
-	if latest, err := shares.StartsAtEnd(ctx, p.Local, name); err != nil || !latest {
+	if latest, err := startsAtEnd(ctx, p.Local, name); err != nil || !latest {
 		return err
 	}
-	latest, err := shares.StartsAtEnd(ctx, p.Source, name)
+	latest, err := startsAtEnd(ctx, p.Source, name)
 	denied := errors.Is(err, kerr.GroupAuthorizationFailed)
 	if err != nil && !denied {
 		return finding.AtSource("read the configs of group "+name, err)
@@ -280,12 +279,12 @@ func copyShareStates(ctx context.Context, p *promotion) error {
 	return nil
 }
 
-func writeShareStates(ctx context.Context, local *cluster.Cluster, name string, states shares.States) error {
-	here, err := shares.Describe(ctx, local, name, keyOf(states))
+func writeShareStates(ctx context.Context, local *cluster.Cluster, name string, states shareStates) error {
+	here, err := describeShareGroup(ctx, local, name, keyOf(states))
 	if err != nil {
 		return err
 	}
-	write := func(id partition.ID) error { return shares.Write(ctx, local, name, id, states[id]) }
+	write := func(id partition.ID) error { return writeShareState(ctx, local, name, id, states[id]) }
 	return cmp.Or(cluster.Concurrently(states.Pending(here), write)...)
 }
 

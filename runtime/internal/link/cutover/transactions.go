@@ -16,7 +16,6 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/link/finding"
 	"github.com/sluicehq/sluice/runtime/internal/link/mirror"
 	"github.com/sluicehq/sluice/runtime/internal/link/session"
-	"github.com/sluicehq/sluice/runtime/internal/link/txnmove"
 )
 
 const (
@@ -40,12 +39,12 @@ func checkTransactions(ctx context.Context, p *promotion) error {
 }
 
 // recordsHere counts the topics in drained as whole, and asks the source about others when needed.
-func recordsHere(ctx context.Context, s *session.Session, drained []mirror.Topic) txnmove.Copy {
+func recordsHere(ctx context.Context, s *session.Session, drained []mirror.Topic) copiedRecords {
 	known := map[string]int64{}
 	for _, m := range drained {
-		known[m.Topic] = txnmove.Whole
+		known[m.Topic] = copyWhole
 	}
-	here := txnmove.Copy{UntilMillis: func(topic string) int64 {
+	here := copiedRecords{UntilMillis: func(topic string) int64 {
 		if _, ok := known[topic]; !ok {
 			known[topic] = copiedUntil(ctx, s, topic)
 		}
@@ -63,13 +62,13 @@ func recordsHere(ctx context.Context, s *session.Session, drained []mirror.Topic
 func copiedUntil(ctx context.Context, s *session.Session, topic string) (millis int64) {
 	switch m, mirrored := s.View().Mirrors[topic]; {
 	case !mirrored || m.RolledBack:
-		return txnmove.Missing
+		return copyMissing
 	case hasSourceEnds(ctx, s, m):
-		return txnmove.Whole
+		return copyWhole
 	case m.State != linkapi.Mirroring && m.Gap == 0 && m.Promotion != nil: // late writes or the copy back came later
 		return m.Promotion.At
 	}
-	return txnmove.Missing
+	return copyMissing
 }
 
 func hasSourceEnds(ctx context.Context, s *session.Session, m mirror.Topic) bool {
@@ -151,7 +150,7 @@ func InvalidateCommits(ctx context.Context, s *session.Session, mirrors []mirror
 	defer cancel()
 	err := s.Connect()
 	if s.Local != nil { // the source is not needed
-		err = backoff.Retry(ctx, cluster.Poll.For(reachTimeout), func() error { return txnmove.Invalidate(ctx, s.Local.Client, mirror.Names(mirrors)) })
+		err = backoff.Retry(ctx, cluster.Poll.For(reachTimeout), func() error { return invalidateImports(ctx, s.Local.Client, mirror.Names(mirrors)) })
 	}
 	if err != nil {
 		s.Note("if a promotion has copied transactional ids, a repeated commit may succeed although its records are lost: %s", err)
@@ -178,11 +177,11 @@ func PlanTransactions(ctx context.Context, s *session.Session, mirrors []mirror.
 }
 
 // surveyTransactions plans the move of the ids that belong to mirrors, and names those that stay behind.
-func surveyTransactions(ctx context.Context, s *session.Session, mirrors []mirror.Topic, here txnmove.Copy) (plan txnmove.Plan) {
-	var source *txnmove.Source
+func surveyTransactions(ctx context.Context, s *session.Session, mirrors []mirror.Topic, here copiedRecords) (plan txnPlan) {
+	var source *txnSource
 	var err error
 	_ = backoff.Retry(ctx, cluster.Poll.For(cluster.StepTimeout), func() error {
-		source, err = txnmove.Read(ctx, s.Source.Client, mirror.Names(mirrors))
+		source, err = readTransactions(ctx, s.Source.Client, mirror.Names(mirrors))
 		if errors.Is(err, coordinated.ErrTooManyIDs) || !cluster.IsTransient(cluster.UnlessUnsupported(err)) {
 			return nil
 		}
@@ -205,7 +204,7 @@ func surveyTransactions(ctx context.Context, s *session.Session, mirrors []mirro
 		s.Note("the last commit of %s does not move without topic %s, whose records are not all here", someIDs(ids), topic)
 	}
 	if plan.OverLimit > 0 {
-		s.Note("a promotion moves %d transactional ids, and leaves out %d older ones; start each Flink job from its last savepoint", txnmove.IDsMax, plan.OverLimit)
+		s.Note("a promotion moves %d transactional ids, and leaves out %d older ones; start each Flink job from its last savepoint", movedIDsMax, plan.OverLimit)
 	}
 	return plan
 }
@@ -217,10 +216,10 @@ func noteTransactionsBack(ctx context.Context, s *session.Session, mirrors ...mi
 	}
 	ctx, cancel := context.WithTimeout(ctx, noteTimeout)
 	defer cancel()
-	here, err := txnmove.Read(ctx, s.Local.Client, mirror.Names(mirrors))
+	here, err := readTransactions(ctx, s.Local.Client, mirror.Names(mirrors))
 	if err != nil {
 		s.Note("transactional ids do not move back, and those in use here could not be listed: %s", err)
-	} else if used := here.Plan(txnmove.Copy{UntilMillis: func(string) int64 { return txnmove.Whole }}).Used; len(used) > 0 {
+	} else if used := here.Plan(copiedRecords{UntilMillis: func(string) int64 { return copyWhole }}).Used; len(used) > 0 {
 		noteNoWayBack(&s.Findings, used)
 	}
 }

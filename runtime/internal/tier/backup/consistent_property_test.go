@@ -1,4 +1,4 @@
-package consistent_test
+package backup_test
 
 import (
 	"fmt"

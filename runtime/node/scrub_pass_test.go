@@ -1,4 +1,4 @@
-package scrub_test
+package node_test
 
 import (
 	"bytes"

@@ -1,5 +1,4 @@
-// Package sourcecmd runs "sluice source" on the store of a stopped agent, node or edge host.
-package sourcecmd
+package datadir
 
 import (
 	"errors"

@@ -1,4 +1,4 @@
-package shares
+package cutover
 
 import (
 	"context"
@@ -18,18 +18,18 @@ func accepted(first, last int64) sharestate.Batch {
 	return sharestate.Batch{First: first, Last: last, State: sharestate.Acknowledged, Deliveries: 1}
 }
 
-func whole(start int64, batches ...sharestate.Batch) Progress {
-	return Progress{State: sharestate.State{Start: start, Batches: batches}, Whole: true}
+func whole(start int64, batches ...sharestate.Batch) shareProgress {
+	return shareProgress{State: sharestate.State{Start: start, Batches: batches}, Whole: true}
 }
 
-func described(start, lag int64) Progress {
-	return Progress{State: sharestate.State{Start: start}, Lag: lag}
+func described(start, lag int64) shareProgress {
+	return shareProgress{State: sharestate.State{Start: start}, Lag: lag}
 }
 
 func TestAGroupResumesExactlyOrIsNamed(t *testing.T) {
 	released := sharestate.Batch{First: 5, Last: 6, Deliveries: 2}
 	for name, c := range map[string]struct {
-		source, want Progress
+		source, want shareProgress
 		exact        bool
 	}{
 		"drained":                 {whole(0, accepted(0, 9)), whole(10), true},
@@ -42,7 +42,7 @@ func TestAGroupResumesExactlyOrIsNamed(t *testing.T) {
 		"unknown lag":             {described(3, -1), whole(3), false},
 		"unknown lag at the end":  {described(10, -1), whole(10), true},
 	} {
-		move := PlanMove(Group{jobs: c.source}, nil, map[partition.ID]int64{jobs: 10})
+		move := planShareMove(groupProgress{jobs: c.source}, nil, map[partition.ID]int64{jobs: 10})
 		if !move.States[jobs].Equal(c.want.State) || (len(move.Inexact) == 0) != c.exact {
 			t.Errorf("%s: got %+v, want %+v, exact: %t", name, move, c.want.State, c.exact)
 		}
@@ -51,12 +51,12 @@ func TestAGroupResumesExactlyOrIsNamed(t *testing.T) {
 
 func TestAPartitionWithoutAStartOffsetSkipsNothing(t *testing.T) {
 	added := partition.ID{Topic: "jobs", Index: 1}
-	source, ends := Group{jobs: described(-1, -1)}, map[partition.ID]int64{jobs: 10, added: 10, {Topic: "other"}: 10}
-	move := PlanMove(source, nil, ends)
+	source, ends := groupProgress{jobs: described(-1, -1)}, map[partition.ID]int64{jobs: 10, added: 10, {Topic: "other"}: 10}
+	move := planShareMove(source, nil, ends)
 	if state, ok := move.States[added]; !ok || state.Start != 0 || len(move.States) != 1 || !slices.Equal(move.NotBegun, []partition.ID{jobs}) {
 		t.Errorf("got %+v, want only the added partition at 0, and the first not begun", move)
 	}
-	if move = PlanMove(source, Group{jobs: whole(4)}, ends); len(move.NotBegun) > 0 || len(move.Inexact) != 1 {
+	if move = planShareMove(source, groupProgress{jobs: whole(4)}, ends); len(move.NotBegun) > 0 || len(move.Inexact) != 1 {
 		t.Errorf("a start offset that the source no longer tells: got %+v, want it inexact", move)
 	}
 }
@@ -64,10 +64,10 @@ func TestAPartitionWithoutAStartOffsetSkipsNothing(t *testing.T) {
 func TestOnlyAStateThatDiffersAndIsNotFurtherIsWritten(t *testing.T) {
 	source := whole(3, accepted(5, 6))
 	for _, c := range []struct {
-		here Group
+		here groupProgress
 		want int
-	}{{nil, 1}, {Group{jobs: whole(3)}, 1}, {Group{jobs: source}, 0}, {Group{jobs: whole(4)}, 0}} {
-		if got := (States{jobs: source.State}).Pending(c.here); len(got) != c.want {
+	}{{nil, 1}, {groupProgress{jobs: whole(3)}, 1}, {groupProgress{jobs: source}, 0}, {groupProgress{jobs: whole(4)}, 0}} {
+		if got := (shareStates{jobs: source.State}).Pending(c.here); len(got) != c.want {
 			t.Errorf("with %+v here: got %v, want %d partitions", c.here, got, c.want)
 		}
 	}
@@ -91,7 +91,7 @@ func (epochs shareCoordinator) Request(_ context.Context, req kmsg.Request) (kms
 
 func TestAReadNeverRaisesKafkasLeaderEpoch(t *testing.T) {
 	reset := partition.ID{Topic: "jobs", Index: 1}
-	group, epochs := Group{jobs: {leaderEpoch: 2}, reset: {}}, shareCoordinator{2, 5}
+	group, epochs := groupProgress{jobs: {leaderEpoch: 2}, reset: {}}, shareCoordinator{2, 5}
 	err := group.readFrom(t.Context(), epochs, "workers", []partition.ID{jobs, reset})
 	if err != nil || group[jobs].Start != 7 || group[reset].Start != 7 || !slices.Equal(epochs, shareCoordinator{2, 5}) {
 		t.Errorf("got %+v (%v) and epochs %v, want both partitions at 7 and epochs 2 and 5", group, err, epochs)

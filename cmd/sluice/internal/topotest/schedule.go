@@ -1,6 +1,4 @@
-// Package schedule turns the faults of a test and a seed into a list of steps. The same
-// input always gives the same faults, times and targets.
-package schedule
+package topotest
 
 import (
 	"cmp"
@@ -14,23 +12,23 @@ import (
 	"github.com/sluicehq/sluice/topologies"
 )
 
-// Step is one fault with its time and its target.
-type Step struct {
+// FaultStep is one fault with its time and its target.
+type FaultStep struct {
 	Pos   topologies.Pos
 	At    time.Duration // from the start of the load
 	Fault chaos.Fault
 }
 
-// Targets are what the seed chooses from.
-type Targets struct {
+// FaultTargets are what the seed chooses from.
+type FaultTargets struct {
 	Nodes  []string
 	Actors []string // paths of the components that the load passes through
 	Sinks  []string // those of Actors that are sinks
 }
 
-// Expand returns the steps for a load of the given duration, ordered by time.
-func Expand(faults []testfile.Fault, duration time.Duration, seed uint64, targets Targets) ([]Step, error) {
-	var steps []Step
+// Schedule returns the steps for a load of the given duration, ordered by time.
+func Schedule(faults []testfile.Fault, duration time.Duration, seed uint64, targets FaultTargets) ([]FaultStep, error) {
+	var steps []FaultStep
 	for i, f := range faults {
 		// A stream for each entry: adding an entry leaves the earlier ones as they were.
 		random := rand.NewPCG(seed, uint64(i))
@@ -39,10 +37,10 @@ func Expand(faults []testfile.Fault, duration time.Duration, seed uint64, target
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", f.Pos, err)
 			}
-			steps = append(steps, Step{f.Pos, at, fault})
+			steps = append(steps, FaultStep{f.Pos, at, fault})
 		}
 	}
-	slices.SortStableFunc(steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
+	slices.SortStableFunc(steps, func(a, b FaultStep) int { return cmp.Compare(a.At, b.At) })
 	return steps, nil
 }
 
@@ -60,7 +58,7 @@ func times(f testfile.Fault, duration time.Duration, random *rand.PCG) []time.Du
 }
 
 // aim fills in the target that the test left open.
-func aim(f chaos.Fault, t Targets, random *rand.PCG) (chaos.Fault, error) {
+func aim(f chaos.Fault, t FaultTargets, random *rand.PCG) (chaos.Fault, error) {
 	switch {
 	case f.Kind.TargetsActor():
 		actors := t.Actors

@@ -1,4 +1,4 @@
-package txnmove
+package cutover
 
 import (
 	"cmp"
@@ -14,30 +14,30 @@ import (
 )
 
 const (
-	// IDsMax bounds the outcomes that move in one promotion.
-	IDsMax = 50_000
+	// movedIDsMax bounds the outcomes that move in one promotion.
+	movedIDsMax = 50_000
 	// recentPerSeries covers the transactions that a Flink subtask has in its last savepoint.
 	recentPerSeries = 4
 	// The recent ids of the moving topics are required, within these bounds. Others move if there is room.
 	requiredMin, requiredMax = 1000, 10_000
 )
 
-// Copy says which of the source's records this cluster has.
-type Copy struct {
-	// UntilMillis returns the time before which all writes to a topic are here, or Whole, or Missing.
+// copiedRecords says which of the source's records this cluster has.
+type copiedRecords struct {
+	// UntilMillis returns the time before which all writes to a topic are here, or copyWhole, or copyMissing.
 	UntilMillis func(topic string) int64
 	// FailedOver are the topics that became writable without a check for their last records.
 	FailedOver []string
 }
 
-// Results of Copy.UntilMillis.
+// Results of copiedRecords.UntilMillis.
 const (
-	Whole   int64 = math.MaxInt64
-	Missing int64 = math.MinInt64
+	copyWhole   int64 = math.MaxInt64
+	copyMissing int64 = math.MinInt64
 )
 
-// Plan is what becomes of the source's ids.
-type Plan struct {
+// txnPlan is what becomes of the source's ids.
+type txnPlan struct {
 	// Imports has the most needed outcomes first.
 	Imports []coordinated.ImportedID
 	// Used are the ids that are known to have written to the moving topics.
@@ -48,21 +48,21 @@ type Plan struct {
 	Withheld map[string][]string
 	// Hidden are the moving topics that have a transactional producer whose id is not listed.
 	Hidden []string
-	// OverLimit counts the outcomes beyond IDsMax.
+	// OverLimit counts the outcomes beyond movedIDsMax.
 	OverLimit int
 }
 
-// candidate is an id whose outcome may move.
-type candidate struct {
+// txnCandidate is an id whose outcome may move.
+type txnCandidate struct {
 	*coordinated.Transaction
-	used   bool // see Plan.Used
+	used   bool // see txnPlan.Used
 	recent bool // in its series
 }
 
 // Plan decides on each id.
-func (s *Source) Plan(here Copy) Plan {
-	p := Plan{Open: map[string][]string{}, Withheld: map[string][]string{}, Hidden: s.hidden()}
-	var candidates []candidate
+func (s *txnSource) Plan(here copiedRecords) txnPlan {
+	p := txnPlan{Open: map[string][]string{}, Withheld: map[string][]string{}, Hidden: s.hidden()}
+	var candidates []txnCandidate
 	var invalid []coordinated.ImportedID
 	for i := range s.transactions {
 		t := &s.transactions[i]
@@ -77,15 +77,15 @@ func (s *Source) Plan(here Copy) Plan {
 			p.Withheld[missing] = append(p.Withheld[missing], t.ID)
 			invalid = append(invalid, importOf(t, txnimport.Invalidate))
 		case t.Finished():
-			candidates = append(candidates, candidate{Transaction: t, used: topic != ""})
+			candidates = append(candidates, txnCandidate{Transaction: t, used: topic != ""})
 		case t.State == kmsg.TransactionStateOngoing && !slices.Contains(t.Topics, topic): // it has gone on to other topics
 			invalid = append(invalid, importOf(t, txnimport.Invalidate))
 		default:
 			p.Open[topic] = append(p.Open[topic], t.ID)
 		}
 	}
-	p.OverLimit = max(0, len(candidates)-IDsMax)
-	p.Imports = append(prioritize(candidates), invalid[:min(len(invalid), IDsMax)]...)
+	p.OverLimit = max(0, len(candidates)-movedIDsMax)
+	p.Imports = append(prioritize(candidates), invalid[:min(len(invalid), movedIDsMax)]...)
 	return p
 }
 
@@ -93,14 +93,14 @@ func importOf(t *coordinated.Transaction, action txnimport.Action) coordinated.I
 	return coordinated.ImportedID{ID: t.ID, Import: txnimport.Import{Action: action, Outcome: t.Outcome}}
 }
 
-func (c candidate) stored(action txnimport.Action) coordinated.ImportedID {
+func (c txnCandidate) stored(action txnimport.Action) coordinated.ImportedID {
 	id := importOf(c.Transaction, action)
 	id.NoTopic = !c.used
 	return id
 }
 
 // movingTopic returns one that is in t's open transaction, or else one that t has written to, or "".
-func (s *Source) movingTopic(t *coordinated.Transaction) string {
+func (s *txnSource) movingTopic(t *coordinated.Transaction) string {
 	for _, topic := range t.Topics {
 		if s.moving[topic] {
 			return topic
@@ -115,7 +115,7 @@ func (s *Source) movingTopic(t *coordinated.Transaction) string {
 }
 
 // missingTopic returns one in which t's last commit may have records that are not here, or "".
-func (s *Source) missingTopic(t *coordinated.Transaction, here Copy) string {
+func (s *txnSource) missingTopic(t *coordinated.Transaction, here copiedRecords) string {
 	if !t.Committed() {
 		return ""
 	}
@@ -126,7 +126,7 @@ func (s *Source) missingTopic(t *coordinated.Transaction, here Copy) string {
 		}
 	}
 	for _, topic := range here.FailedOver {
-		if len(writes) == 0 && here.UntilMillis(topic) != Whole { // the topic may have forgotten it
+		if len(writes) == 0 && here.UntilMillis(topic) != copyWhole { // the topic may have forgotten it
 			return topic
 		}
 	}
@@ -135,14 +135,14 @@ func (s *Source) missingTopic(t *coordinated.Transaction, here Copy) string {
 
 // mayBeForgotten reports whether t may belong to the moving topics although they do not know its
 // producer: it has written no records, or too long ago.
-func (s *Source) mayBeForgotten(t *coordinated.Transaction) bool {
+func (s *txnSource) mayBeForgotten(t *coordinated.Transaction) bool {
 	wroteUnseen := s.partial && t.Committed() && t.StartedMillis > s.oldestMillis
 	return len(s.writes[t.ProducerID]) == 0 && !wroteUnseen
 }
 
 // hidden leaves out the producers that are newer than the list, and those that have used up their
 // epochs, and so go on with another producer id.
-func (s *Source) hidden() []string {
+func (s *txnSource) hidden() []string {
 	listed := map[int64]bool{}
 	for _, t := range s.transactions {
 		listed[t.ProducerID] = true
@@ -160,15 +160,15 @@ func (s *Source) hidden() []string {
 }
 
 // prioritize keeps the history of a busy application from displacing the last commit of a quiet one.
-func prioritize(candidates []candidate) (imports []coordinated.ImportedID) {
-	slices.SortFunc(candidates, func(a, b candidate) int {
+func prioritize(candidates []txnCandidate) (imports []coordinated.ImportedID) {
+	slices.SortFunc(candidates, func(a, b txnCandidate) int {
 		return cmp.Or(cmp.Compare(b.StartedMillis, a.StartedMillis), cmp.Compare(b.ProducerID, a.ProducerID))
 	})
 	markRecent(candidates)
-	for _, class := range []candidate{{recent: true, used: true}, {recent: true}, {used: true}, {}} {
+	for _, class := range []txnCandidate{{recent: true, used: true}, {recent: true}, {used: true}, {}} {
 		for _, c := range candidates {
 			switch n := len(imports); {
-			case n == IDsMax, c.recent != class.recent, c.used != class.used:
+			case n == movedIDsMax, c.recent != class.recent, c.used != class.used:
 			case n < requiredMin, c.recent && c.used && n < requiredMax:
 				imports = append(imports, c.stored(txnimport.Store))
 			default:
@@ -179,16 +179,16 @@ func prioritize(candidates []candidate) (imports []coordinated.ImportedID) {
 	return imports
 }
 
-// series are ids that differ only in a final number, as Flink's PREFIX-SUBTASK-CHECKPOINT do.
-type series struct {
+// idSeries are ids that differ only in a final number, as Flink's PREFIX-SUBTASK-CHECKPOINT do.
+type idSeries struct {
 	prefix    string
 	committed bool // an idle subtask follows its last commit with any number of empty transactions
 }
 
-func markRecent(newestFirst []candidate) {
-	seen := map[series]int{}
+func markRecent(newestFirst []txnCandidate) {
+	seen := map[idSeries]int{}
 	for i, c := range newestFirst {
-		key := series{strings.TrimRight(c.ID, "0123456789"), c.Committed()}
+		key := idSeries{strings.TrimRight(c.ID, "0123456789"), c.Committed()}
 		seen[key]++
 		newestFirst[i].recent = seen[key] <= recentPerSeries
 	}

@@ -1,29 +1,29 @@
-package shares
+package cutover
 
 import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/kafka/sharestate"
 )
 
-// States are those of one group.
-type States map[partition.ID]sharestate.State
+// shareStates are those of one group.
+type shareStates map[partition.ID]sharestate.State
 
-// Move says how a group goes on in the copies of its partitions.
-type Move struct {
-	States States
+// shareMove says how a group goes on in the copies of its partitions.
+type shareMove struct {
+	States shareStates
 	// Inexact are the partitions in which it may get acknowledged records again.
 	Inexact []partition.ID
 	// NotBegun are those in which neither cluster has a start offset for it. They are not in States.
 	NotBegun []partition.ID
 }
 
-// PlanMove decides the move of a group from the source to here, for partitions that end at ends.
-func PlanMove(source, here Group, ends map[partition.ID]int64) Move {
+// planShareMove decides the move of a group from the source to here, for partitions that end at ends.
+func planShareMove(source, here groupProgress, ends map[partition.ID]int64) shareMove {
 	subscribed := map[string]bool{}
 	for id := range source {
 		subscribed[id.Topic] = true
 	}
-	move := Move{States: States{}}
+	move := shareMove{States: shareStates{}}
 	for id, end := range ends {
 		theirs, assigned := source[id]
 		ours, known := here[id]
@@ -47,7 +47,7 @@ func PlanMove(source, here Group, ends map[partition.ID]int64) Move {
 }
 
 // Pending returns the partitions in which here has another state, and is not further.
-func (s States) Pending(here Group) (ids []partition.ID) {
+func (s shareStates) Pending(here groupProgress) (ids []partition.ID) {
 	for id, state := range s {
 		if ours, known := here[id]; !known || ours.Start <= state.Start && !ours.Equal(state) {
 			ids = append(ids, id)

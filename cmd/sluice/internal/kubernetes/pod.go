@@ -1,5 +1,4 @@
-// Package podfiles writes what a StatefulSet's pod starts with: settings, certificates and initial users.
-package podfiles
+package kubernetes
 
 import (
 	"errors"

@@ -1,4 +1,4 @@
-package txnmove
+package cutover
 
 import (
 	"fmt"
@@ -19,7 +19,7 @@ const (
 )
 
 // add appends an id that is newer than all before it, with markers in topics.
-func (s *Source) add(id string, state kmsg.TransactionState, topics ...string) *coordinated.Transaction {
+func (s *txnSource) add(id string, state kmsg.TransactionState, topics ...string) *coordinated.Transaction {
 	n := int64(len(s.transactions))
 	outcome := txnimport.Outcome{ProducerID: n, Epoch: epoch, State: state, StartedMillis: n + 1}
 	s.transactions = append(s.transactions, coordinated.Transaction{ID: id, Outcome: outcome})
@@ -29,11 +29,11 @@ func (s *Source) add(id string, state kmsg.TransactionState, topics ...string) *
 	return &s.transactions[n]
 }
 
-var here = Copy{UntilMillis: func(topic string) int64 {
-	return map[string]int64{"moving": Whole, "copied": Whole, "promoted": 2, "missing": Missing}[topic]
+var here = copiedRecords{UntilMillis: func(topic string) int64 {
+	return map[string]int64{"moving": copyWhole, "copied": copyWhole, "promoted": 2, "missing": copyMissing}[topic]
 }}
 
-func idsWith(p Plan, action txnimport.Action) (ids []string) {
+func idsWith(p txnPlan, action txnimport.Action) (ids []string) {
 	for _, i := range p.Imports {
 		if i.Action == action {
 			ids = append(ids, i.ID)
@@ -50,7 +50,7 @@ func wantNames(t *testing.T, what string, got []string, want ...string) {
 }
 
 func TestACommitMovesOnlyWithAllItsRecords(t *testing.T) {
-	s := newSource([]string{"moving"})
+	s := newTxnSource([]string{"moving"})
 	s.add("forgotten", committed)
 	s.add("whole", committed, "moving", "copied")
 	s.add("split", committed, "moving", "missing")
@@ -68,7 +68,7 @@ func TestACommitMovesOnlyWithAllItsRecords(t *testing.T) {
 }
 
 func TestARecentCommitInAHiddenTopicStays(t *testing.T) {
-	s := newSource([]string{"moving"})
+	s := newTxnSource([]string{"moving"})
 	s.partial = true
 	s.add("forgotten", committed)
 	s.add("known", committed, "moving")
@@ -77,7 +77,7 @@ func TestARecentCommitInAHiddenTopicStays(t *testing.T) {
 }
 
 func TestATopicWhoseIDsAreNotListedIsNamed(t *testing.T) {
-	s := newSource([]string{"listed", "hidden", "idempotent"})
+	s := newTxnSource([]string{"listed", "hidden", "idempotent"})
 	s.listedMillis = 10
 	s.add("a", committed, "listed", "hidden")
 	s.addProducer("listed", activeProducer{ProducerID: 6, CurrentTxnStartOffset: -1, LastTimestamp: 11})
@@ -88,17 +88,17 @@ func TestATopicWhoseIDsAreNotListedIsNamed(t *testing.T) {
 }
 
 func TestTheLastCommitOfAQuietJobIsWithinTheLimit(t *testing.T) {
-	s := newSource([]string{"moving"})
+	s := newTxnSource([]string{"moving"})
 	s.add("quiet-0-0", committed)
-	for n := range IDsMax / 2 {
+	for n := range movedIDsMax / 2 {
 		s.add(fmt.Sprint("quiet-0-", n+1), kmsg.TransactionStateEmpty)
 		s.add(fmt.Sprint("busy-0-", n), committed, "moving")
 	}
 	p := s.Plan(here)
-	if len(p.Imports) != IDsMax || p.OverLimit != 1 {
-		t.Errorf("%d ids move and %d stay, want %d and 1", len(p.Imports), p.OverLimit, IDsMax)
+	if len(p.Imports) != movedIDsMax || p.OverLimit != 1 {
+		t.Errorf("%d ids move and %d stay, want %d and 1", len(p.Imports), p.OverLimit, movedIDsMax)
 	}
-	for _, id := range []string{"quiet-0-0", fmt.Sprint("busy-0-", IDsMax/2-1)} {
+	for _, id := range []string{"quiet-0-0", fmt.Sprint("busy-0-", movedIDsMax/2-1)} {
 		if !slices.Contains(idsWith(p, txnimport.Store), id) {
 			t.Errorf("%s is not among the required ids", id)
 		}
@@ -106,12 +106,12 @@ func TestTheLastCommitOfAQuietJobIsWithinTheLimit(t *testing.T) {
 }
 
 func TestACommitThatACutOverMayHaveMissedStays(t *testing.T) {
-	s := newSource([]string{"promoted"})
+	s := newTxnSource([]string{"promoted"})
 	s.add("in-time", committed, "promoted")
 	s.add("late", committed, "promoted")
 	s.add("forgotten", committed)
 	s.add("empty", kmsg.TransactionStateEmpty)
-	p := s.Plan(Copy{UntilMillis: here.UntilMillis, FailedOver: []string{"copied", "missing"}})
+	p := s.Plan(copiedRecords{UntilMillis: here.UntilMillis, FailedOver: []string{"copied", "missing"}})
 	wantNames(t, "stored", idsWith(p, txnimport.Store), "empty", "in-time")
 	wantNames(t, "withheld for late writes", p.Withheld["promoted"], "late")
 	wantNames(t, "withheld for a failover", p.Withheld["missing"], "forgotten")

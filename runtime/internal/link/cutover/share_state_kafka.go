@@ -1,4 +1,4 @@
-package shares
+package cutover
 
 import (
 	"cmp"
@@ -19,16 +19,16 @@ import (
 
 const (
 	shareCoordinatorType = 2 // in FindCoordinator
-	// requestPartitions bounds the partitions of one request.
-	requestPartitions = 200
+	// shareRequestPartitions bounds the partitions of one request.
+	shareRequestPartitions = 200
 	// epochsMax bounds the leader epochs that are tried for a partition.
 	epochsMax = 10_000
 )
 
 // ReadStates makes a described group whole from Kafka's share coordinators. It needs ClusterAction
 // on the cluster, and changes nothing there.
-func (g Group) ReadStates(ctx context.Context, client *kgo.Client, name string) error {
-	for ids := range slices.Chunk(slices.Collect(maps.Keys(g)), requestPartitions) {
+func (g groupProgress) ReadStates(ctx context.Context, client *kgo.Client, name string) error {
+	for ids := range slices.Chunk(slices.Collect(maps.Keys(g)), shareRequestPartitions) {
 		coordinators, err := g.findCoordinators(ctx, client, name, ids)
 		if err != nil {
 			return err
@@ -43,7 +43,7 @@ func (g Group) ReadStates(ctx context.Context, client *kgo.Client, name string) 
 }
 
 // findCoordinators returns the partitions by broker.
-func (g Group) findCoordinators(ctx context.Context, client kmsg.Requestor, name string, ids []partition.ID) (map[int32][]partition.ID, error) {
+func (g groupProgress) findCoordinators(ctx context.Context, client kmsg.Requestor, name string, ids []partition.ID) (map[int32][]partition.ID, error) {
 	byKey := map[string]partition.ID{}
 	for _, id := range ids {
 		topicID := g[id].topicID
@@ -69,7 +69,7 @@ func (g Group) findCoordinators(ctx context.Context, client kmsg.Requestor, name
 // readFrom reads with exactly the leader epoch that the coordinator knows. Kafka refuses a lower
 // one, and stores a higher one, which would fence the partition's leader. The described epoch is
 // too low after a reset of the group's offsets, so it is raised one by one.
-func (g Group) readFrom(ctx context.Context, coordinator kmsg.Requestor, name string, ids []partition.ID) error {
+func (g groupProgress) readFrom(ctx context.Context, coordinator kmsg.Requestor, name string, ids []partition.ID) error {
 	for raise := range int32(epochsMax) {
 		resp, err := g.readRequest(name, ids, raise).RequestWith(ctx, coordinator)
 		if err != nil {
@@ -84,7 +84,7 @@ func (g Group) readFrom(ctx context.Context, coordinator kmsg.Requestor, name st
 			case err != nil:
 				return fmt.Errorf("%s: %w", id, err)
 			default:
-				g[id] = Progress{State: state, Whole: true, Lag: g[id].Lag}
+				g[id] = shareProgress{State: state, Whole: true, Lag: g[id].Lag}
 			}
 		}
 		if ids = fenced; len(ids) == 0 {
@@ -94,7 +94,7 @@ func (g Group) readFrom(ctx context.Context, coordinator kmsg.Requestor, name st
 	return fmt.Errorf("%s: %w", ids[0], kerr.FencedLeaderEpoch)
 }
 
-func (g Group) readRequest(name string, ids []partition.ID, raise int32) *kmsg.ReadShareGroupStateRequest {
+func (g groupProgress) readRequest(name string, ids []partition.ID, raise int32) *kmsg.ReadShareGroupStateRequest {
 	byTopic := map[[16]byte][]kmsg.ReadShareGroupStateRequestTopicPartition{}
 	for _, id := range ids {
 		p := kmsg.ReadShareGroupStateRequestTopicPartition{Partition: id.Index, LeaderEpoch: g[id].leaderEpoch + raise}
@@ -135,8 +135,8 @@ func stateOf(p kmsg.ReadShareGroupStateResponseTopicPartition) sharestate.State 
 	return state
 }
 
-// StartsAtEnd reports whether a group's share.auto.offset.reset is latest.
-func StartsAtEnd(ctx context.Context, client kmsg.Requestor, name string) (bool, error) {
+// startsAtEnd reports whether a group's share.auto.offset.reset is latest.
+func startsAtEnd(ctx context.Context, client kmsg.Requestor, name string) (bool, error) {
 	const reset = "share.auto.offset.reset"
 	resource := kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: name, ConfigNames: []string{reset}}
 	req := kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{resource}}

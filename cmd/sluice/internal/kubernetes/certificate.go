@@ -1,4 +1,4 @@
-package podfiles
+package kubernetes
 
 import (
 	"crypto/x509"

@@ -1,6 +1,4 @@
-// Package shares reads what a share group has done with its partitions, from Kafka or sluice, and
-// writes that to sluice.
-package shares
+package cutover
 
 import (
 	"cmp"
@@ -15,8 +13,8 @@ import (
 	"github.com/sluicehq/sluice/internal/kafka/sharestate"
 )
 
-// Progress is what a cluster tells of a share group in one partition.
-type Progress struct {
+// shareProgress is what a cluster tells of a share group in one partition.
+type shareProgress struct {
 	sharestate.State
 	// Whole is false if the cluster has told only the start offset and the lag.
 	Whole bool
@@ -26,12 +24,12 @@ type Progress struct {
 	leaderEpoch int32
 }
 
-// Group has the partitions that a share group has been assigned.
-type Group map[partition.ID]Progress
+// groupProgress has the partitions that a share group has been assigned.
+type groupProgress map[partition.ID]shareProgress
 
-// Describe needs Describe on the group and its topics. Only sluice answers with whole states.
+// describeShareGroup needs Describe on the group and its topics. Only sluice answers with whole states.
 // A group that does not exist has no partitions.
-func Describe(ctx context.Context, client kmsg.Requestor, name string, wanted func(partition.ID) bool) (Group, error) {
+func describeShareGroup(ctx context.Context, client kmsg.Requestor, name string, wanted func(partition.ID) bool) (groupProgress, error) {
 	asked := kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: name}
 	asked.UnknownTags.Set(sharestate.Tag, nil)
 	req := kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{asked}}
@@ -45,7 +43,7 @@ func Describe(ctx context.Context, client kmsg.Requestor, name string, wanted fu
 	if err := kerr.ErrorForCode(resp.Groups[0].ErrorCode); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return nil, err
 	}
-	group := Group{}
+	group := groupProgress{}
 	for _, t := range resp.Groups[0].Topics {
 		for _, p := range t.Partitions {
 			id := partition.ID{Topic: t.Topic, Index: p.Partition}
@@ -57,7 +55,7 @@ func Describe(ctx context.Context, client kmsg.Requestor, name string, wanted fu
 			if err = cmp.Or(kerr.ErrorForCode(p.ErrorCode), err); err != nil {
 				return nil, fmt.Errorf("%s: %w", id, err)
 			}
-			group[id] = Progress{State: state, Whole: whole, Lag: p.Lag, topicID: t.TopicID, leaderEpoch: max(p.LeaderEpoch, 0)}
+			group[id] = shareProgress{State: state, Whole: whole, Lag: p.Lag, topicID: t.TopicID, leaderEpoch: max(p.LeaderEpoch, 0)}
 		}
 	}
 	return group, nil
@@ -68,7 +66,7 @@ var errIncomplete = errors.New("the broker's response is incomplete")
 // Resume returns the state with which a group that has begun goes on in a copy of the partition.
 // end is the log's end offset from before Describe. Unless exact, the group may repeat records.
 // It never skips one.
-func (p Progress) Resume(end int64) (state sharestate.State, exact bool) {
+func (p shareProgress) Resume(end int64) (state sharestate.State, exact bool) {
 	if p.Whole {
 		state = p.Before(end)
 		// Otherwise the start offset stays the source's: a copy back of another one would erase the batches there.
@@ -84,15 +82,15 @@ func (p Progress) Resume(end int64) (state sharestate.State, exact bool) {
 }
 
 // Repeats counts the offsets that a group would get again if only its start offset were copied.
-func (p Progress) Repeats(end int64) int64 {
+func (p shareProgress) Repeats(end int64) int64 {
 	if p.Whole || p.Start < 0 {
 		return p.Complete()
 	}
 	return max(end-p.Start-max(p.Lag, 0), 0)
 }
 
-// Write replaces the state of a group without members. The client must be a node's own.
-func Write(ctx context.Context, client kmsg.Requestor, name string, id partition.ID, state sharestate.State) error {
+// writeShareState replaces the state of a group without members. The client must be a node's own.
+func writeShareState(ctx context.Context, client kmsg.Requestor, name string, id partition.ID, state sharestate.State) error {
 	p := kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: id.Index, StartOffset: state.Start}
 	state.AddTo(&p.UnknownTags)
 	topic := kmsg.AlterShareGroupOffsetsRequestTopic{Topic: id.Topic, Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{p}}

@@ -1,6 +1,4 @@
-// Package txnmove chooses the transactional ids that move with a set of topics. Kafka does not tell
-// the topics of a finished transaction, but each partition remembers its producers for a day.
-package txnmove
+package cutover
 
 import (
 	"context"
@@ -28,11 +26,11 @@ const (
 	otherTopicsTimeout = 2 * time.Second
 )
 
-// Source is what a cluster tells about its transactions.
-type Source struct {
+// txnSource is what a cluster tells about its transactions.
+type txnSource struct {
 	transactions []coordinated.Transaction
-	moving       map[string]bool   // by topic
-	writes       map[int64][]write // by producer id, one for each topic
+	moving       map[string]bool      // by topic
+	writes       map[int64][]txnWrite // by producer id, one for each topic
 	// oldestMillis is the last write of the longest idle producer that a moving topic remembers.
 	oldestMillis int64
 	// listedMillis is when the ids were asked for.
@@ -41,29 +39,29 @@ type Source struct {
 	partial bool
 }
 
-// write says that a transactional producer has written to a topic, last with that epoch.
-type write struct {
+// txnWrite says that a transactional producer has written to a topic, last with that epoch.
+type txnWrite struct {
 	topic string
 	epoch int32
 	// endedMillis is the time of its last marker, or 0 while its transaction is open.
 	endedMillis int64
 }
 
-func newSource(moving []string) *Source {
-	s := &Source{moving: map[string]bool{}, writes: map[int64][]write{}, oldestMillis: math.MaxInt64}
+func newTxnSource(moving []string) *txnSource {
+	s := &txnSource{moving: map[string]bool{}, writes: map[int64][]txnWrite{}, oldestMillis: math.MaxInt64}
 	for _, topic := range moving {
 		s.moving[topic] = true
 	}
 	return s
 }
 
-// Read asks for the ids first, so that the partitions know the producer of every finished transaction.
-func Read(ctx context.Context, client *kgo.Client, moving []string) (*Source, error) {
+// readTransactions asks for the ids first, so that the partitions know the producer of every finished transaction.
+func readTransactions(ctx context.Context, client *kgo.Client, moving []string) (*txnSource, error) {
 	metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, client)
 	if err != nil {
 		return nil, err
 	}
-	s := newSource(moving)
+	s := newTxnSource(moving)
 	s.listedMillis = time.Now().UnixMilli()
 	seesInternal := slices.ContainsFunc(metadata.Topics, func(t kmsg.MetadataResponseTopic) bool {
 		return t.Topic != nil && *t.Topic == coordinated.TransactionsTopic
@@ -83,7 +81,7 @@ func Read(ctx context.Context, client *kgo.Client, moving []string) (*Source, er
 	return s, ctx.Err()
 }
 
-func (s *Source) partitions(metadata *kmsg.MetadataResponse, moving bool) (ids []partition.ID) {
+func (s *txnSource) partitions(metadata *kmsg.MetadataResponse, moving bool) (ids []partition.ID) {
 	for _, t := range metadata.Topics {
 		if t.Topic == nil || t.IsInternal || s.moving[*t.Topic] != moving {
 			continue
@@ -96,7 +94,7 @@ func (s *Source) partitions(metadata *kmsg.MetadataResponse, moving bool) (ids [
 }
 
 // readProducers goes on after a partition that refuses, and returns the last such error.
-func (s *Source) readProducers(ctx context.Context, client *kgo.Client, ids []partition.ID) (refused error) {
+func (s *txnSource) readProducers(ctx context.Context, client *kgo.Client, ids []partition.ID) (refused error) {
 	var mu sync.Mutex
 	err := task.Each(slices.Collect(slices.Chunk(ids, requestPartitions)), parallelRequests, func(_ int, ids []partition.ID) error {
 		answer, err := producersRequest(ids).RequestWith(ctx, client)
@@ -137,7 +135,7 @@ func producersRequest(ids []partition.ID) *kmsg.DescribeProducersRequest {
 
 type activeProducer = kmsg.DescribeProducersResponseTopicPartitionActiveProducer
 
-func (s *Source) addProducer(topic string, p activeProducer) {
+func (s *txnSource) addProducer(topic string, p activeProducer) {
 	open := p.CurrentTxnStartOffset >= 0
 	if !open && p.CoordinatorEpoch < 0 { // it is only idempotent
 		return
@@ -150,21 +148,21 @@ func (s *Source) addProducer(topic string, p activeProducer) {
 		s.oldestMillis = min(s.oldestMillis, ended)
 	}
 	writes := s.writes[p.ProducerID]
-	if i := slices.IndexFunc(writes, func(w write) bool { return w.topic == topic }); i >= 0 {
+	if i := slices.IndexFunc(writes, func(w txnWrite) bool { return w.topic == topic }); i >= 0 {
 		writes[i].epoch = max(writes[i].epoch, p.ProducerEpoch)
 		writes[i].endedMillis = max(writes[i].endedMillis, ended)
 	} else {
-		s.writes[p.ProducerID] = append(writes, write{topic, p.ProducerEpoch, ended})
+		s.writes[p.ProducerID] = append(writes, txnWrite{topic, p.ProducerEpoch, ended})
 	}
 }
 
-// Invalidate removes the imported commits that may have records in topics: those whose producer they
+// invalidateImports removes the imported commits that may have records in topics: those whose producer they
 // know, or no topic knew. It needs a node's own client, and leaves the cluster's own commits alone.
-func Invalidate(ctx context.Context, local *kgo.Client, topics []string) error {
+func invalidateImports(ctx context.Context, local *kgo.Client, topics []string) error {
 	if ids, err := coordinated.TransactionalIDs(ctx, local); len(ids) == 0 { // spares asking every partition
 		return err
 	}
-	here, err := Read(ctx, local, topics)
+	here, err := readTransactions(ctx, local, topics)
 	if err != nil {
 		return err
 	}

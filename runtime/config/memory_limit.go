@@ -1,5 +1,4 @@
-// Package memlimit finds out how much memory the process may use.
-package memlimit
+package config
 
 import (
 	"io/fs"
@@ -10,20 +9,20 @@ import (
 	"strings"
 )
 
-// Detect returns the lowest of the machine's memory and the limits of the
+// detectMemoryLimit returns the lowest of the machine's memory and the limits of the
 // process's cgroup (v1 or v2) and its ancestors, in bytes; 0 if none can be read.
 // root is the root of the file system.
-func Detect(root fs.FS) int64 {
-	limit := machine(root)
-	for _, line := range lines(root, "proc/self/cgroup") {
+func detectMemoryLimit(root fs.FS) int64 {
+	limit := machineMemory(root)
+	for _, line := range fileLines(root, "proc/self/cgroup") {
 		// hierarchy:controllers:path
 		fields := strings.SplitN(line, ":", 3)
 		switch {
 		case len(fields) < 3:
 		case fields[0] == "0" && fields[1] == "":
-			limit = min(limit, cgroup(root, "cgroup2", fields[2], "memory.max", "memory.high"))
+			limit = min(limit, cgroupLimit(root, "cgroup2", fields[2], "memory.max", "memory.high"))
 		case slices.Contains(strings.Split(fields[1], ","), "memory"):
-			limit = min(limit, cgroup(root, "cgroup", fields[2], "memory.limit_in_bytes"))
+			limit = min(limit, cgroupLimit(root, "cgroup", fields[2], "memory.limit_in_bytes"))
 		}
 	}
 	if limit >= unlimited {
@@ -35,13 +34,13 @@ func Detect(root fs.FS) int64 {
 // unlimited is below the value that cgroup v1 shows for no limit.
 const unlimited = math.MaxInt64 / 2
 
-func lines(root fs.FS, name string) []string {
+func fileLines(root fs.FS, name string) []string {
 	content, _ := fs.ReadFile(root, name) // a missing file sets no limit
 	return strings.Split(string(content), "\n")
 }
 
-func machine(root fs.FS) int64 {
-	for _, line := range lines(root, "proc/meminfo") {
+func machineMemory(root fs.FS) int64 {
+	for _, line := range fileLines(root, "proc/meminfo") {
 		if f := strings.Fields(line); len(f) == 3 && f[0] == "MemTotal:" {
 			if kib, err := strconv.ParseInt(f[1], 10, 64); err == nil {
 				return kib << 10
@@ -51,10 +50,10 @@ func machine(root fs.FS) int64 {
 	return unlimited
 }
 
-// cgroup returns the lowest limit in files, from group up to its mount point.
-func cgroup(root fs.FS, fsType, group string, files ...string) int64 {
+// cgroupLimit returns the lowest limit in files, from group up to its mount point.
+func cgroupLimit(root fs.FS, fsType, group string, files ...string) int64 {
 	limit := int64(unlimited)
-	for _, line := range lines(root, "proc/self/mountinfo") {
+	for _, line := range fileLines(root, "proc/self/mountinfo") {
 		// id parent device root mount-point ... - type source options
 		mount, kind, _ := strings.Cut(line, " - ")
 		fields := strings.Fields(mount)
@@ -65,7 +64,7 @@ func cgroup(root fs.FS, fsType, group string, files ...string) int64 {
 		below, _ := strings.CutPrefix(group, fields[3])
 		for dir := path.Clean("/" + below); ; dir = path.Dir(dir) {
 			for _, file := range files {
-				value := lines(root, path.Join(fields[4], dir, file)[1:])[0]
+				value := fileLines(root, path.Join(fields[4], dir, file)[1:])[0]
 				if n, err := strconv.ParseInt(value, 10, 64); err == nil && n > 0 {
 					limit = min(limit, n)
 				}

@@ -1,4 +1,4 @@
-package proclist
+package flumeng
 
 import (
 	"encoding/binary"

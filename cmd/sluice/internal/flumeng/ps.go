@@ -1,6 +1,4 @@
-// Package proclist makes an agent that was started as flume-ng appear in ps and jps as Flume does.
-// Scripts look there for the process to stop, and start another if they find none.
-package proclist
+package flumeng
 
 import (
 	"os"
@@ -14,7 +12,7 @@ import (
 
 const mainClass = "org.apache.flume.node.Application"
 
-// Enter is called first in main, and leave before the process exits. For any command but
+// EnterProcessLists is called first in main, and leave before the process exits. For any command but
 // "flume-ng agent" they do nothing. If Enter fails, the agent runs under its plain command line.
 //
 // A Go program cannot lengthen its command line, so Enter executes it again, with the same process id:
@@ -22,7 +20,7 @@ const mainClass = "org.apache.flume.node.Application"
 //	/opt/flume/bin/flume-ng org.apache.flume.node.Application bin/flume-ng agent -n a1
 //
 // That shows FLUME_HOME, the class and the original line, to which the second run resets os.Args.
-func Enter() (leave func()) {
+func EnterProcessLists() (leave func()) {
 	if len(os.Args) > 2 && os.Args[1] == mainClass {
 		os.Args = os.Args[2:]
 	} else if isAgent(os.Args) {
