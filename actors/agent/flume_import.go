@@ -71,7 +71,7 @@ func ImportFlume(ctx context.Context, a *topologies.Agent, o ImportOptions) (res
 	}()
 	for _, c := range channels {
 		result, err := im.run(ctx, c)
-		if damage := new(flumelog.DamageError); errors.As(err, &damage) {
+		if _, damaged := errors.AsType[*flumelog.DamageError](err); damaged {
 			err = fmt.Errorf("%w: %w\nFlume's files are unchanged. Restore them from a copy, or pass --accept-loss to import the events that can be read", ErrFlumeDamaged, err)
 		}
 		if err != nil {

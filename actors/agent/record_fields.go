@@ -69,17 +69,17 @@ func fieldsWantedBy(sink *topologies.Component, asFlume bool) (names []string) {
 // wantedOfChannel is what a channel must add to the records that it reads. One that has sources only
 // carries their events, so its records matter only where they stand for those of a kafka source.
 func wantedOfChannel(a *topologies.Agent, name string, wanted []string) []string {
-	fed, fedRecords := false, false
+	hasSource, hasKafkaSource := false, false
 	for i := range a.Sources {
 		if source := &a.Sources[i]; slices.Contains(source.Channels, name) {
-			fed = true
-			fedRecords = fedRecords || isKafka(source)
+			hasSource = true
+			hasKafkaSource = hasKafkaSource || isKafka(source)
 		}
 	}
 	switch {
-	case !fed:
+	case !hasSource:
 		return wanted
-	case fedRecords && slices.Contains(wanted, recordfield.Relay):
+	case hasKafkaSource && slices.Contains(wanted, recordfield.Relay):
 		return []string{recordfield.Relay}
 	}
 	return nil

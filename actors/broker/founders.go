@@ -134,7 +134,7 @@ const knockAfter = 3 * time.Second
 // The controller says only once that a store is stale, so a restart of the actor must not
 // abandon the request.
 func (r *Registrar) register(in *supervise.Run) (stale bool, err error) {
-	ctx, cancel := context.WithCancel(in.Life)
+	ctx, cancel := context.WithCancel(in.Lifetime)
 	defer cancel()
 	in.Start(func() {
 		if !backoff.Sleep(ctx, knockAfter) {

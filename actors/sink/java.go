@@ -65,7 +65,7 @@ func (d *drain) javaTurn(ctx context.Context, i int, sink *java.Sink) error {
 	if o.topic != nil && err != nil && len(o.topic.passed) > 0 {
 		d.end(fmt.Errorf("%w; %w", err, errRewind)) // as the rollback would, but with the reason
 	}
-	out.giveBack()
+	out.rollBack()
 	for _, s := range out.skipped { // they are offered again
 		s.Event.Slab.Release()
 	}
@@ -145,7 +145,7 @@ func (f *offered) more(ctx context.Context, patient bool) *channel.Lease {
 		defer cancel()
 		_ = f.taker.Await(short)
 	}
-	f.batching.cut = true // an open transaction does not wait again
+	f.batching.endedEarly = true // an open transaction does not wait again
 	l, err := f.lease()
 	if err != nil {
 		f.Counters.ChannelReadFail.Add(1)
@@ -192,8 +192,8 @@ func (f *offered) complete(l *channel.Lease) {
 	}
 }
 
-// giveBack rolls back what the sink has not committed.
-func (f *offered) giveBack() {
+// rollBack rolls back what the sink has not committed.
+func (f *offered) rollBack() {
 	if len(f.leases) == 0 {
 		return
 	}

@@ -18,13 +18,13 @@ const (
 	volatileWait = 100 * time.Millisecond
 )
 
-// batchDuration is the longest that a partial batch waits for o's sink, which is made.
+// batchDuration is the longest that a partial batch waits for o's sink. The sink must exist already.
 func (o *outlet) batchDuration() time.Duration {
 	s, kind := o.Settings, o.Settings.Kind()
 	if p, ok := kind.Property(kinds.BatchDuration); !ok || p.Type != kinds.Duration {
 		return 0
 	}
-	if o.Channel.Java() { // it offers nothing more until its transaction is settled
+	if o.Channel.Java() { // it offers nothing more until its transaction ends, so waiting would gain nothing
 		return 0
 	}
 	wait := s.Duration(kinds.BatchDuration)
@@ -35,7 +35,7 @@ func (o *outlet) batchDuration() time.Duration {
 		wait = compressedWait
 	}
 	switch {
-	case o.Replays:
+	case o.Replays: // a kill loses no event that waits
 	case o.exact: // a write to a file is cheap, and the commits are spaced anyway
 		wait = min(wait, linger.MinWait)
 	default:
@@ -51,8 +51,9 @@ type batching struct {
 	rule linger.Rule
 	// waiting says that the last take asked for a full batch and got none.
 	waiting bool
-	// cut says that the last batch ended early, as at a size limit. Its rest is due too.
-	cut bool
+	// endedEarly says that the last batch stopped at a limit, such as its size, and left records
+	// behind. Those have waited as long as that batch, so they must not wait a second time.
+	endedEarly bool
 }
 
 func (d *drain) batchingOf(m *Member) *batching {
@@ -67,7 +68,7 @@ func (d *drain) batchingOf(m *Member) *batching {
 // takeDue takes a batch if one is full or old enough.
 func (o *outlet) takeDue() (*channel.Lease, error) {
 	b, now, limit := o.batching, time.Now(), o.most()
-	early := !b.cut && now.Before(b.rule.Due()) && o.d.lingers
+	early := !b.endedEarly && now.Before(b.rule.Due()) && o.d.lingers
 	take := o.taker.Take
 	if early {
 		take = o.taker.TakeFull
@@ -76,13 +77,13 @@ func (o *outlet) takeDue() (*channel.Lease, error) {
 	}
 	l, err := take(limit)
 	if l == nil {
-		b.waiting, b.cut = early, false
+		b.waiting, b.endedEarly = early, false
 		return nil, err
 	}
-	if !b.cut {
+	if !b.endedEarly {
 		b.rule = b.rule.Step(now, early || l.Records >= limit, o.waitMax)
 	}
-	b.waiting, b.cut = false, l.Cut
+	b.waiting, b.endedEarly = false, l.Cut
 	return l, nil
 }
 

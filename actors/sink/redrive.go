@@ -137,11 +137,11 @@ func newRedriveBatch(ctx context.Context, letters []deadletter.Letter, ids []rec
 	return b
 }
 
-// begin leaves out what has landed.
-func (b *redriveBatch) begin(now time.Time, landed func(recordID) bool) {
+// begin leaves out the records that the lake already has.
+func (b *redriveBatch) begin(now time.Time, inLake func(recordID) bool) {
 	b.until = now.Add(redriveTurn)
 	b.waiting = slices.DeleteFunc(b.waiting, func(i int) bool {
-		if landed(b.ids[i]) {
+		if inLake(b.ids[i]) {
 			b.outcomes[i].Status = deadletter.Duplicate
 		}
 		return b.outcomes[i].Status == deadletter.Duplicate

@@ -32,7 +32,7 @@ type lakeSink interface {
 // letterSupply is a topicSupply that also offers redriven dead letters, ahead of the topic's
 // records. No lease of letters is out together with another lease.
 //
-// For a lake it commits which records have landed, together with their files. So all copies of a
+// For a lake it commits which records are written, together with their files. So all copies of a
 // letter but one are dropped, whichever node or run wrote them.
 type letterSupply struct {
 	*topicSupply

@@ -13,8 +13,8 @@ type traced interface {
 	StackTrace() string
 }
 
-// NoteStack keeps err as the last failure of the part at pid, if it has a stack of its own.
-// The part's state stays as it is.
+// NoteStack keeps err as the last failure of the actor at pid, if it has a stack of its own.
+// The actor's state stays as it is.
 func (t *Tree) NoteStack(pid *actor.PID, err error) {
 	cause, ok := errors.AsType[traced](err)
 	if !ok {
@@ -37,7 +37,7 @@ func (t *Tree) NoteError(pid *actor.PID, err error, retry time.Duration) {
 type ChildObserver struct {
 	Tree *Tree
 	PID  *actor.PID
-	// Optional is true if the part can work without the child, and so keeps its state.
+	// Optional is true if the actor can work without the child, and so keeps its state.
 	Optional bool
 }
 
@@ -49,7 +49,7 @@ func (o ChildObserver) Failed(err error, retry time.Duration) {
 	o.Tree.NoteStack(o.PID, err)
 }
 
-// Recovered notes that the child works again. Its restarts count as the part's.
+// Recovered notes that the child works again. Its restarts count as the parent's.
 func (o ChildObserver) Recovered(restarted bool) {
 	o.Tree.mu.Lock()
 	defer o.Tree.mu.Unlock()

@@ -45,8 +45,8 @@ func (t *Tree) AwaitRuns(ctx context.Context) error {
 
 // crashed tells an actor that one of its goroutines panicked.
 type crashed struct {
-	failure error
-	life    int64 // the incarnation that ran then
+	failure     error
+	incarnation int64 // of the actor when the goroutine panicked
 }
 
 // Owner returns the owner of the goroutines of the actor at path: their panics fail the

@@ -16,7 +16,7 @@ const (
 	// missedChecks is how many checks must be left out before Monitor does them.
 	missedChecks = 3
 	// An actor is down or stuck once this many calls of Check in a row have seen it so. They
-	// are counted, not timed: a process that was starved of CPU must not blame its actors.
+	// are counted, not timed: a process that was starved of CPU must not report its actors as stuck.
 	downChecks, stuckChecks = 2, 4
 	// After hungChecks a stuck actor is not expected to go on by itself.
 	hungChecks = 60
@@ -62,7 +62,7 @@ func (t *Tree) Monitor(done <-chan struct{}, report func([]health.NodeProblem)) 
 	}
 }
 
-// problems calls visit for each actor before it judges it. A temporary actor affects only its client.
+// problems calls visit for each actor before it checks it. A temporary actor affects only its client.
 func (t *Tree) problems(visit func(*part)) (list []health.NodeProblem) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

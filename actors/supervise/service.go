@@ -34,7 +34,7 @@ func NewService(name string, work func(*Run)) *Service { return &Service{name: n
 
 // Start spawns the service's actor: at the top of the tree if parent is nil.
 func (s *Service) Start(tree *Tree, parent Spawner) error {
-	life, cancel := context.WithCancel(context.Background())
+	lifetime, cancel := context.WithCancel(context.Background())
 	s.mu.Lock()
 	s.cancel = cancel
 	s.mu.Unlock()
@@ -42,7 +42,7 @@ func (s *Service) Start(tree *Tree, parent Spawner) error {
 	if top {
 		parent = tree.System().Root.Copy().WithGuardian(tree.Guardian())
 	}
-	props := tree.Props(s.name, Default, func() actor.Actor { return &runner{service: s, tree: tree, life: life} })
+	props := tree.Props(s.name, Default, func() actor.Actor { return &runner{service: s, tree: tree, lifetime: lifetime} })
 	pid, err := parent.SpawnNamed(props, s.name)
 	if err != nil {
 		return fmt.Errorf("start %s: %w", s.name, err)
@@ -89,7 +89,7 @@ func (s *Service) Current() *Run {
 func (s *Service) launch(r *Run) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if r.Life.Err() != nil {
+	if r.Lifetime.Err() != nil {
 		return
 	}
 	previous := s.current
@@ -106,8 +106,8 @@ func (s *Service) launch(r *Run) {
 
 // Run is one incarnation of a service, from a start or restart to the next.
 type Run struct {
-	Ctx  context.Context // ends with the run
-	Life context.Context // ends only with Stop
+	Ctx      context.Context // ends with the run
+	Lifetime context.Context // ends only with Stop
 
 	incarnation *Incarnation
 	tree        *Tree
@@ -138,10 +138,10 @@ func (r *Run) Proceed() bool {
 
 // runner is the actor of one run.
 type runner struct {
-	service *Service
-	tree    *Tree
-	life    context.Context
-	run     *Run
+	service  *Service
+	tree     *Tree
+	lifetime context.Context
+	run      *Run
 }
 
 // Receive starts and ends the run.
@@ -149,8 +149,8 @@ func (a *runner) Receive(ctx actor.Context) {
 	switch ctx.Message().(type) {
 	case *actor.Started:
 		path := ctx.Self().Id
-		a.run = &Run{Life: a.life, incarnation: IncarnationOf(ctx), tree: a.tree, path: path, owner: a.tree.Owner(path)}
-		a.run.Ctx, a.run.cancel = context.WithCancel(a.life)
+		a.run = &Run{Lifetime: a.lifetime, incarnation: IncarnationOf(ctx), tree: a.tree, path: path, owner: a.tree.Owner(path)}
+		a.run.Ctx, a.run.cancel = context.WithCancel(a.lifetime)
 		context.AfterFunc(a.run.incarnation.Context(), a.run.cancel)
 		a.service.launch(a.run)
 	case *actor.Restarting, *actor.Stopping:

@@ -103,7 +103,7 @@ func (g *guarded) Receive(ctx actor.Context) {
 	case Kill:
 		panic(&Failure{Reason: m.Why}) // no stack: it would show only this line
 	case crashed:
-		if m.life == g.meter.lives.Load() {
+		if m.incarnation == g.meter.lives.Load() {
 			panic(m.failure)
 		}
 		task.Logged(g.tree.log, ctx.Self().Id)(m.failure) // it has restarted since

@@ -216,7 +216,7 @@ type Event struct {
 	Body       string `json:"body"`
 	BodyBase64 []byte `json:"bodyBase64,omitempty"`
 	Size       int    `json:"size"`                // of the whole body
-	Truncated  bool   `json:"truncated,omitempty"` // the body is cut, or headers are left out
+	Truncated  bool   `json:"truncated,omitempty"` // the body is truncated, or headers are left out
 	// Schema is set if the body has a schema id. Without an error, Body and Size are of its JSON.
 	Schema *schema.Decoding `json:"schema,omitempty"`
 }
@@ -231,7 +231,7 @@ func (e *sample) event(seq int64, at time.Time) (_ Event, bytes int) {
 	}
 	text := e.Value
 	for cut := 1; len(e.Value) < e.size && cut < utf8.UTFMax && !utf8.Valid(text); cut++ {
-		text = e.Value[:len(e.Value)-cut] // the cut may have split a character
+		text = e.Value[:len(e.Value)-cut] // truncation may have split a character
 	}
 	if utf8.Valid(text) {
 		out.Body = string(text)

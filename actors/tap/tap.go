@@ -57,9 +57,7 @@ func (t *tap) run(ctx context.Context, cpu chan struct{}) {
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
 	for last := time.Now(); !t.abandoned(); {
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
+		if _, err := task.Receive(ctx, ticker.C); err != nil {
 			return
 		}
 		if t.filter == nil {
@@ -74,12 +72,10 @@ func (t *tap) run(ctx context.Context, cpu chan struct{}) {
 }
 
 func (t *tap) workInTurn(ctx context.Context, cpu chan struct{}) {
-	select {
-	case cpu <- struct{}{}:
-		defer func() { <-cpu }()
-	case <-ctx.Done():
+	if task.Send(ctx, cpu, struct{}{}) != nil {
 		return
 	}
+	defer func() { <-cpu }()
 	start := time.Now()
 	t.work(ctx, start.Add(workSlice))
 	time.Sleep(restFactor * min(time.Since(start), workMax)) // also when closed: reopening must not skip the rest

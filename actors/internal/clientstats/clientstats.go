@@ -109,7 +109,7 @@ func (s *Stats) advance(now time.Time) {
 	}
 }
 
-// Client returns the current figures. Rates cover the last 5 to 10 seconds.
+// Client returns the current statistics. Rates cover the last 5 to 10 seconds.
 func (s *Stats) Client() supervise.Client {
 	s.mu.Lock()
 	defer s.mu.Unlock()

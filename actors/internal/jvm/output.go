@@ -47,7 +47,7 @@ func newOutput(log *slog.Logger, secrets []string) *output {
 
 func (o *output) mask(text string) string { return topologies.Redact(o.secrets.Replace(text)) }
 
-// copyLines logs each line of a stream until it ends, cut to lineMax.
+// copyLines logs each line of a stream until it ends, truncated to lineMax.
 func (o *output) copyLines(from string, r io.Reader) {
 	lines := bufio.NewReaderSize(r, lineMax)
 	for continued := false; ; {

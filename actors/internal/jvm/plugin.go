@@ -65,8 +65,8 @@ func Supervise(ctx context.Context, spec Spec) (*Plugin, error) {
 	}
 	p.object = object
 	owner := task.Logged(spec.Log, "Java plugin supervisor")
-	var life context.Context
-	life, p.stop = context.WithCancel(context.Background())
+	var lifetime context.Context
+	lifetime, p.stop = context.WithCancel(context.Background())
 	p.unbind = context.AfterFunc(ctx, task.Guard(owner, func() {
 		task.WaitAtMost(p.done, stopMax)
 		p.stop()
@@ -74,7 +74,7 @@ func Supervise(ctx context.Context, spec Spec) (*Plugin, error) {
 	task.Go(owner, func() {
 		defer close(p.done)
 		defer p.health.close()
-		p.supervise(life, object, owner)
+		p.supervise(lifetime, object, owner)
 	})
 	return p, nil
 }

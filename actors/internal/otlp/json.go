@@ -111,9 +111,9 @@ func decodeJSON(data []byte) (*Request, error) {
 	}
 	r := new(Request)
 	err := json.Unmarshal(data, r)
-	if e := (*json.UnmarshalTypeError)(nil); errors.As(err, &e) {
+	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		err = fmt.Errorf("unexpected %s at byte %d, in %q", e.Value, e.Offset, e.Field)
-	} else if e := (*json.SyntaxError)(nil); errors.As(err, &e) {
+	} else if e, ok := errors.AsType[*json.SyntaxError](err); ok {
 		err = fmt.Errorf("%w at byte %d", err, e.Offset)
 	}
 	return r, err

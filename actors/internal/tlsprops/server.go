@@ -56,7 +56,7 @@ func limitVersions(s topologies.Settings, config *tls.Config) {
 		config.MaxVersion = version
 	}
 	if config.MinVersion == 0 {
-		s.Fail("include-protocols", "enables neither TLSv1.2 nor TLSv1.3; older versions are not supported")
+		s.Fail("include-protocols", "enables neither TLSv1.2 nor TLSv1.3; TLS below 1.2 is not supported")
 	}
 }
 

@@ -113,7 +113,7 @@ type Counters struct {
 	EventReadFail, ChannelWriteFail,
 	GenericProcessingFail atomic.Int64
 	// Malformed counts input that was refused or marked invalid, Truncated
-	// input that was cut to a limit, Lost events known to be lost by a source
+	// input truncated to a limit, Lost events known to be lost by a source
 	// that cannot read again (udp, exec).
 	Malformed, Truncated, Lost atomic.Int64
 }

@@ -33,7 +33,7 @@ func (l *Loops) Stop() {
 func Every(interval time.Duration, pass func(context.Context)) func(*supervise.Run) {
 	return func(run *supervise.Run) {
 		for backoff.Sleep(run.Ctx, interval) && run.Proceed() {
-			pass(run.Life)
+			pass(run.Lifetime)
 		}
 	}
 }

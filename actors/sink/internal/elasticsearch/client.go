@@ -207,6 +207,6 @@ func (e *statusError) final() bool {
 }
 
 func hasStatus(err error, code int) bool {
-	var status *statusError
-	return errors.As(err, &status) && status.code == code
+	status, ok := errors.AsType[*statusError](err)
+	return ok && status.code == code
 }

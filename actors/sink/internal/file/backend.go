@@ -16,7 +16,7 @@ import (
 // Backend stores the files of one sink. It sits above files and is not a file system:
 // an object store can neither truncate nor rename, and HDFS must recover a lease first.
 // The sink decides what goes into which file and when it counts; the backend decides
-// how bytes are kept. A file's life:
+// how bytes are kept. A file's lifecycle:
 //
 //	Stage → (Write | Undo | Sync)… → Close → Publish or Discard
 //

@@ -23,7 +23,7 @@ import (
 
 // widener gives a Parquet lake the wider columns that its tables need. It is nil unless they evolve.
 //
-//	survey the published files → Accept → store the widening → publish all narrower files
+//	scan the published files → Accept → store the widening → publish all narrower files
 //	→ rewrite the published files → sync their names → forget the widening
 //
 // The steps after Accept run in the background, also after a start that finds a stored widening,
@@ -191,20 +191,20 @@ func (w *widener) awaitDone(ctx context.Context) (failure error) {
 // wideningNeed is the error of a batch that cannot be written until the sink has decided on a widening.
 type wideningNeed struct {
 	*widening
-	// mends says that it is the files that disagree, and no record that does not fit.
-	mends bool
+	// repairs says that the published files disagree with each other; every record fits.
+	repairs bool
 }
 
 // decide accepts or refuses a widening. After an error the table is as it was.
 func (w *widener) decide(ctx context.Context, need *wideningNeed) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	job, optional := need.widening, need.Promotion || need.mends
+	job, optional := need.widening, need.Promotion || need.repairs
 	if w.env.Internal.Rehearsal {
 		w.acceptAlone(job)
 		return nil
 	}
-	err := w.survey(ctx, job)
+	err := w.scan(ctx, job)
 	_, ruledOut := errors.AsType[cannotRewrite](err)
 	denied := errors.Is(err, fs.ErrPermission)
 	switch {
@@ -230,17 +230,17 @@ func (w *widener) decide(ctx context.Context, need *wideningNeed) error {
 // cannotRewrite is why the files of a table are to stay as they are.
 type cannotRewrite struct{ error }
 
-// survey counts the files that need job. Under mu.
-func (w *widener) survey(ctx context.Context, job *widening) error {
+// scan counts the files that need job. Under mu.
+func (w *widener) scan(ctx context.Context, job *widening) error {
 	if w.store == nil {
 		return cannotRewrite{published.ErrCannotReplace}
 	}
-	defer w.status.surveying(job.Describe(nil))()
+	defer w.status.scanning(job.Describe(nil))()
 	limit := w.parquet.MaxRewriteBytes()
 	files := w.filesOf(job)
-	found, err := files.Survey(ctx, &job.Widening, limit)
+	found, err := files.Scan(ctx, &job.Widening, limit)
 	for inexact := (*widen.InexactError)(nil); errors.As(err, &inexact) && job.Widen(inexact); { // a file is wider still
-		found, err = files.Survey(ctx, &job.Widening, limit)
+		found, err = files.Scan(ctx, &job.Widening, limit)
 	}
 	if errors.Is(err, published.ErrCannotReplace) {
 		return cannotRewrite{err}
@@ -362,7 +362,7 @@ func (w *widener) beginMerge(ctx context.Context, column string, expect func(byt
 		if known := w.known[job.Table]; known != nil {
 			job.Home = known.home
 		}
-		if err := w.survey(ctx, job); err != nil {
+		if err := w.scan(ctx, job); err != nil {
 			return err
 		}
 		expect(job.found.Bytes)

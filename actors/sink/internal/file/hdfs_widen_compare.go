@@ -72,7 +72,7 @@ func (w *widener) compare(ctx context.Context, s *record.Slab, i int) error {
 		known.compared, known.samples = *columns, found.Unmatched
 		return nil
 	}
-	return &wideningNeed{widening: &widening{Widening: found.Widening, Home: known.home}, mends: true}
+	return &wideningNeed{widening: &widening{Widening: found.Widening, Home: known.home}, repairs: true}
 }
 
 // learn samples the files of a table, once in a run.
@@ -122,7 +122,7 @@ func (w *widener) need(err error, s *record.Slab, i int) error {
 // tableNames makes the patterns that the files of a table match. It is safe for concurrent use.
 //
 // Names alone tell the files of most tables. Where a header that does not set tables apart is in
-// the path, the columns decide, and in case of doubt the table's home: the place of one of its records.
+// the path, the columns decide, and if those are ambiguous the table's home: the place of one of its records.
 type tableNames struct {
 	settings     *hdfsSettings
 	path, prefix *escape.Escaper

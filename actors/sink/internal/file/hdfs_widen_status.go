@@ -119,8 +119,8 @@ func (s *lakeStatus) warn(text string) {
 	s.warning = text
 }
 
-// surveying shows that the table waits before its files are counted.
-func (s *lakeStatus) surveying(columns string) (done func()) {
+// scanning shows that the table waits before its files are counted.
+func (s *lakeStatus) scanning(columns string) (done func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.progress != nil {

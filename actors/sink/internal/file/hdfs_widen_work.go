@@ -66,7 +66,7 @@ func (w *widener) rewrite(job *widening) error {
 	// A cluster that continues from the checkpoint must know that the lake has changed.
 	w.files.flushCheckpoint(w.ctx)
 	if job.found == nil {
-		found, err := files.Survey(w.ctx, &job.Widening, math.MaxInt64)
+		found, err := files.Scan(w.ctx, &job.Widening, math.MaxInt64)
 		if err != nil {
 			return err
 		}

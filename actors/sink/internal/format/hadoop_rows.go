@@ -50,7 +50,7 @@ func newStreamConverter(dst io.Writer, metadata map[string]string) (converter, e
 	stream := codec.stream(dst)
 	if size, err := strconv.Atoi(metadata[avroBlockKey]); err == nil {
 		merger := newAvroMerger(stream, size)
-		merger.reader.limit = rowBlockMax // a conversion cannot be given up
+		merger.reader.limit = rowBlockMax // a conversion cannot be abandoned
 		stream = avroStream{merger, stream}
 	}
 	return streamConverter{stream}, nil

@@ -26,14 +26,14 @@ const (
 type backlog struct {
 	number int // from 1, within a run
 	log    *spool.Log
-	parts  map[*intake]*part
+	tables map[*intake]*tableBacklog
 	began  time.Time // zero while nothing was delivered
 
 	files, changes, buffered int
 }
 
-// part is the share of one table in a backlog.
-type part struct {
+// tableBacklog is the share of one table in a backlog.
+type tableBacklog struct {
 	table, uuid string
 	records     int64
 	oldestMs    int64
@@ -51,23 +51,23 @@ type buffer struct {
 }
 
 func newBacklog(number int, dir spool.Dir) *backlog {
-	return &backlog{number: number, log: dir.NewLog(), parts: map[*intake]*part{}}
+	return &backlog{number: number, log: dir.NewLog(), tables: map[*intake]*tableBacklog{}}
 }
 
-func (b *backlog) partOf(in *intake, first *rows.Row) *part {
-	p := b.parts[in]
+func (b *backlog) tableOf(in *intake, first *rows.Row) *tableBacklog {
+	p := b.tables[in]
 	if p == nil {
-		p = &part{table: in.name, uuid: in.table.UUID, properties: in.table.Properties, oldestMs: first.Order.TimestampMs, files: map[upsert.Target]*buffer{}}
+		p = &tableBacklog{table: in.name, uuid: in.table.UUID, properties: in.table.Properties, oldestMs: first.Order.TimestampMs, files: map[upsert.Target]*buffer{}}
 		if in.format.Upsert {
 			p.changes = upsert.NewChanges(b.log)
 		}
-		b.parts[in] = p
+		b.tables[in] = p
 	}
 	return p
 }
 
 func (b *backlog) has(table string) bool {
-	for _, p := range b.parts {
+	for _, p := range b.tables {
 		if p.table == table {
 			return true
 		}
@@ -76,7 +76,7 @@ func (b *backlog) has(table string) bool {
 }
 
 func (b *backlog) add(in *intake, row *rows.Row, redriven bool) {
-	p := b.partOf(in, row)
+	p := b.tableOf(in, row)
 	p.records++
 	p.oldestMs = min(p.oldestMs, row.Order.TimestampMs)
 	if p.changes != nil {
@@ -98,7 +98,7 @@ func (b *backlog) add(in *intake, row *rows.Row, redriven bool) {
 
 // flush moves all rows to the log.
 func (b *backlog) flush() {
-	for _, p := range b.parts {
+	for _, p := range b.tables {
 		for _, f := range p.files {
 			if len(f.rest) > 0 {
 				f.extents = append(f.extents, b.log.Append(f.rest))

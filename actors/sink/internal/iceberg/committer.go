@@ -71,13 +71,13 @@ func (c *committer) stage(ctx, running context.Context, b *backlog) (api.State, 
 	defer c.mu.Unlock()
 	b.flush()
 	// A newer cluster has fenced only the tables that it knows.
-	if _, table := c.checkpoints.current(); table != "" && len(b.parts) > 0 && !b.has(table) {
+	if _, table := c.checkpoints.current(); table != "" && len(b.tables) > 0 && !b.has(table) {
 		if _, err := c.tables.Load(ctx, table); err != nil && !errors.Is(err, catalog.ErrNoTable) {
 			return nil, c.failed(ctx, inTable(table, err))
 		}
 	}
 	state := api.State{}
-	for _, part := range b.parts {
+	for _, part := range b.tables {
 		p, err := c.writerOf(part.table).stage(ctx, running, b, part)
 		if err != nil {
 			for _, w := range c.writers {

@@ -40,7 +40,7 @@ type unfit struct{ error }
 
 func (u unfit) Unwrap() error { return u.error }
 
-// asUnfit blames the record for an error of package rows, unless it is to be skipped, its table must
+// asUnfit attributes an error of package rows to the record, unless it is to be skipped, its table must
 // widen or the registry is down.
 func asUnfit(err error) error {
 	_, widens := errors.AsType[*table.Widening](err)

@@ -196,7 +196,7 @@ func (s *sink) Deliver(ctx context.Context, b *api.Batch) error {
 	}
 	s.env.Counters.UnknownFields.Add(int64(unknown))
 	for _, in := range s.batch.touched {
-		if p := s.backlog.parts[in]; p != nil {
+		if p := s.backlog.tables[in]; p != nil {
 			s.read(p.table, s.backlog.number, p.oldestMs)
 		}
 	}
@@ -207,15 +207,11 @@ func (s *sink) Deliver(ctx context.Context, b *api.Batch) error {
 
 // widen rewrites a table once it has all rows that were delivered.
 func (s *sink) widen(ctx context.Context, name string, job *table.Widening) error {
-	if len(s.backlog.parts) > 0 {
+	if len(s.backlog.tables) > 0 {
 		return private.ErrCommitFirst
 	}
-	if s.accepted != nil {
-		select {
-		case <-s.accepted:
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
+	if s.accepted != nil && task.Wait(ctx, s.accepted) != nil {
+		return context.Cause(ctx)
 	}
 	_, err := s.committer.widen(ctx, name, job, nil)
 	s.adviseOn(ctx, name) // a column whose filling is refused makes no dead letter to show it
@@ -279,7 +275,7 @@ func (c commit) Committed() {
 	c.committer.accept()
 	c.settled()
 	close(c.accepted)
-	for _, p := range c.backlog.parts {
+	for _, p := range c.backlog.tables {
 		c.scheduler.add(p.table)
 	}
 }

@@ -42,9 +42,9 @@ func (w *tableWriter) target(t *catalog.Table) datafile.Target {
 	return datafile.Target{Files: t.Files, Namer: w.writer.namer(t), Scratch: func() (datafile.Scratch, error) { return w.scratch.Create() }}
 }
 
-// stage writes the files of a part, which no reader sees yet. It returns nil if no record changes the table.
+// stage writes the files of a tableBacklog, which no reader sees yet. It returns nil if no record changes the table.
 // After an error, and until the channel has committed, the files can go with unstage.
-func (w *tableWriter) stage(ctx, running context.Context, b *backlog, p *part) (*pending, error) {
+func (w *tableWriter) stage(ctx, running context.Context, b *backlog, p *tableBacklog) (*pending, error) {
 	t, err := w.tables.Load(ctx, p.table)
 	if errors.Is(err, catalog.ErrNoTable) || err == nil && t.UUID != p.uuid {
 		return nil, errors.New("it was dropped, so its uncommitted records go into a new one")
@@ -118,7 +118,7 @@ func (w *tableWriter) unstage(ctx context.Context) {
 func (w *tableWriter) keepStaged() { w.stagedIn, w.staged = nil, nil }
 
 // choose returns the rows of each file to write.
-func (w *tableWriter) choose(ctx context.Context, t *catalog.Table, p *part, next *pending) (map[*upsert.Target][]spool.Extent, error) {
+func (w *tableWriter) choose(ctx context.Context, t *catalog.Table, p *tableBacklog, next *pending) (map[*upsert.Target][]spool.Extent, error) {
 	if p.changes == nil {
 		contents := map[*upsert.Target][]spool.Extent{}
 		for to, f := range p.files {

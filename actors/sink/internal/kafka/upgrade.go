@@ -11,8 +11,8 @@ const shiftedRoute = " shifted"
 func continuesRoute(was, now string) bool { return was == now || was+shiftedRoute == now }
 
 // upgrade drops the shifts that are not of this producer id: an earlier release may have used it, and ignored them.
-func (p *plan) upgrade(feeder int64) {
-	if p.ShiftedBy == feeder {
+func (p *plan) upgrade(producerID int64) {
+	if p.ShiftedBy == producerID {
 		return
 	}
 	for i := range p.Runs {

@@ -1,4 +1,4 @@
-// Package landed remembers which records a lake has, so that a redriven dead letter lands once.
+// Package landed remembers which records a lake has, so that a redriven dead letter is written once.
 // It is part of the sink's state, and persistence/FORMAT.md describes it.
 package landed
 

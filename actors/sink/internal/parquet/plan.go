@@ -72,8 +72,8 @@ type step struct {
 	convert  converter // of a leaf
 	byName   bool      // fields are matched by name, and not by id
 
-	// witness is the only cursor of a record without any wanted field. Its levels say where the record is.
-	witness *cursor
+	// levelsOnly is the only cursor of a record without any wanted field. Its levels say where the record is.
+	levelsOnly *cursor
 }
 
 func plan(want *node, have *stored, byName bool) (*step, error) {
@@ -132,8 +132,8 @@ func (s *step) planRecord() error {
 		for len(leaf.children) > 0 {
 			leaf = leaf.children[0]
 		}
-		s.witness = &cursor{stored: leaf}
-		s.cursors = []*cursor{s.witness}
+		s.levelsOnly = &cursor{stored: leaf}
+		s.cursors = []*cursor{s.levelsOnly}
 	}
 	return nil
 }

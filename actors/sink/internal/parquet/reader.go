@@ -198,8 +198,8 @@ func (r *Reader) record(s *step) error {
 	if err := r.children(s); err != nil {
 		return err
 	}
-	if s.witness != nil {
-		return s.witness.skipValue(s.stored.rep)
+	if s.levelsOnly != nil {
+		return s.levelsOnly.skipValue(s.stored.rep)
 	}
 	return nil
 }

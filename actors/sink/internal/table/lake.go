@@ -84,7 +84,7 @@ func (w *Widening) Holds(file *datum.Type) error {
 type Comparison struct {
 	// Widening gives the table and its files the same types. It may have no Changes.
 	Widening
-	// Conflicts are the columns that differ in their shape, which no Widening mends.
+	// Conflicts are the columns that differ in their shape, which no Widening resolves.
 	Conflicts []string
 	// Unmatched are the files with columns that the table lacks.
 	Unmatched []*datum.Type

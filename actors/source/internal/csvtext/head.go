@@ -133,14 +133,14 @@ func (c *Config) readHeadWith(text []byte, delimiter string) head {
 	titles := slices.IndexFunc(records, func(r headRecord) bool { return !r.title })
 	titles = max(titles, sparseRows(records))
 	if 0 < titles && titles <= titlesMax {
-		h := c.judge(records[titles:], delimiter)
+		h := c.classifyFirst(records[titles:], delimiter)
 		// A row may have a single value too, so only a sure header makes a title of it.
 		if h.header != nil && !h.guessed && records[titles].data == 0 {
 			h.titles = titles
 			return h
 		}
 	}
-	h := c.judge(records, delimiter)
+	h := c.classifyFirst(records, delimiter)
 	maybeTitle := len(records) > 1 && records[0].isSparseFor(records[1]) && records[1].data == 0
 	h.final = h.final && (titles >= 0 || len(records) > titlesMax) && (!maybeTitle || len(records) > 2)
 	return h
@@ -164,8 +164,8 @@ func (r headRecord) isSparseFor(names headRecord) bool {
 	return r.known == 0 && !r.whole && r.filled < names.filled-1
 }
 
-// judge decides whether the first of records is a header line.
-func (c *Config) judge(records []headRecord, delimiter string) head {
+// classifyFirst decides whether the first of records is a header line.
+func (c *Config) classifyFirst(records []headRecord, delimiter string) head {
 	first := records[0]
 	h := head{delimiter: delimiter, values: first.values, final: len(records) > 1 && first.values > 0}
 	h.regular = len(records) == 1 || records[1].values == first.values

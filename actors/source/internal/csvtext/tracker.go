@@ -12,9 +12,9 @@ import (
 const fragmentsMax = 100
 
 var (
-	errTitle    = errors.New("the line is above the file's header line")
-	errFragment = errors.New("the line is part of a quoted value that began in an earlier event")
-	errInDoubt  = errors.New("this or an earlier line seems to be a header with other columns; " +
+	errTitle          = errors.New("the line is above the file's header line")
+	errFragment       = errors.New("the line is part of a quoted value that began in an earlier event")
+	errUnknownColumns = errors.New("this or an earlier line seems to be a header with other columns; " +
 		"give each layout its own source, and redrive to read such lines by that header")
 )
 
@@ -22,7 +22,7 @@ var (
 // It belongs to one goroutine.
 //
 // A line among the rows becomes their header only in a file, and only if the rows before show that it
-// is none of them. After any other line that looks like a header the rows are in doubt, until a known
+// is none of them. After any other line that looks like a header the columns are unknown, until a known
 // header comes: senders interleave, and a row of texts may happen to repeat the names.
 type Tracker struct {
 	config    *Config
@@ -32,7 +32,7 @@ type Tracker struct {
 	splitter  Splitter
 
 	header  []byte // in force; nil stands for Config.Columns
-	suspect []byte // the line that has put the rows in doubt, or nil
+	suspect []byte // the line that has made the columns unknown, or nil
 	titles  int    // that are still to come
 
 	dataRows, textRows bool // there were rows with, and without, a value that isData
@@ -73,7 +73,7 @@ func (t *Tracker) Step(record []byte) (header []byte, refusal error) {
 		t.classify(record)
 	}
 	if t.suspect != nil {
-		return t.suspect, errInDoubt
+		return t.suspect, errUnknownColumns
 	}
 	return t.header, nil
 }
@@ -158,26 +158,26 @@ func (f *File) Mark(batch *record.Slab, end int64) {
 	f.at = end
 }
 
-// StepEvent is Step for record i of batch. One that is in doubt gets the event headers for its redrive.
+// StepEvent is Step for record i of batch. One with unknown columns gets the event headers for its redrive.
 func (t *Tracker) StepEvent(batch *record.Slab, i int) (header []byte, refusal error) {
 	header, refusal = t.Step(batch.Body(i))
-	if errors.Is(refusal, errInDoubt) {
+	if errors.Is(refusal, errUnknownColumns) {
 		batch.SetHeader(i, DelimiterKey, []byte(t.delimiter))
 		batch.SetHeader(i, HeaderKey, header)
 	}
 	return header, refusal
 }
 
-// TakeRefusal returns why Mark has refused record i, or nil. A doubt is removed from the record:
+// TakeRefusal returns why Mark has refused record i, or nil. errUnknownColumns is removed from the record:
 // to redrive it is to settle that. A title or a fragment is no row after a redrive either.
 func TakeRefusal(batch *record.Slab, i int) error {
 	reason, refused := batch.Header(i, refusalKey)
 	switch {
 	case !refused:
 		return nil
-	case string(reason) == errInDoubt.Error():
+	case string(reason) == errUnknownColumns.Error():
 		batch.DropHeader(i, refusalKey)
-		return errInDoubt
+		return errUnknownColumns
 	}
 	return errors.New(string(reason))
 }

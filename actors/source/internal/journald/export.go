@@ -12,7 +12,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
 )
 
-// What is kept of one entry; the rest is cut off.
+// What is kept of one entry; the rest is truncated.
 const (
 	messageBytesMax = batching.LineMax
 	headerBytesMax  = 1 << 20 // all other fields together

@@ -141,7 +141,7 @@ func (s *source) serve(ctx context.Context, out api.Out, w http.ResponseWriter, 
 		}
 	}()
 	status, body := http.StatusOK, encoding.EncodeResponse(partial)
-	if refused := (refusal{}); errors.As(err, &refused) {
+	if refused, ok := errors.AsType[refusal](err); ok {
 		status, body = refused.status, encoding.EncodeStatus(err.Error())
 		s.env.Counters.EventReadFail.Add(1)
 		s.env.Log.Debug("refused a request", "peer", r.RemoteAddr, "status", status, "err", err)

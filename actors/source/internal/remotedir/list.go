@@ -157,7 +157,7 @@ func (s *source) deliveredEarlier(file Entry, content *deserializer.File) (furth
 	return furthest, nil
 }
 
-// isAppended judges without a checksum: HDFS cannot overwrite the bytes of an inode. A blob
+// isAppended decides without a checksum: HDFS cannot overwrite the bytes of an inode. A blob
 // that has grown is another event.
 func (s *source) isAppended(stream string, file Entry) bool {
 	_, version, size := parseStream(stream)

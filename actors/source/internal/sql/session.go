@@ -196,9 +196,9 @@ func (e resultError) Error() string { return string(e) }
 
 func nextStep(err error) string {
 	var state string // SQLSTATE
-	if e := (*pq.Error)(nil); errors.As(err, &e) {
+	if e, ok := errors.AsType[*pq.Error](err); ok {
 		state = string(e.Code)
-	} else if e := (*mysql.MySQLError)(nil); errors.As(err, &e) {
+	} else if e, ok := errors.AsType[*mysql.MySQLError](err); ok {
 		state = string(e.SQLState[:])
 	}
 	connecting := errors.As(err, new(connectError))

@@ -168,10 +168,8 @@ func (c *statusCopier) signal() { task.Notify(c.wake) }
 func (c *statusCopier) start(ctx context.Context) (stop func()) {
 	stopCopying := wait.Background(ctx, func(ctx context.Context) {
 		for ok := true; ok; ok = backoff.Sleep(ctx, statusEvery) {
-			select {
-			case <-c.wake:
+			if task.Wait(ctx, c.wake) == nil {
 				c.flush()
-			case <-ctx.Done():
 			}
 		}
 	})

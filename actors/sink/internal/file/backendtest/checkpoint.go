@@ -104,7 +104,7 @@ func keepsCheckpoint(t *testing.T, d Destination) {
 	}
 }
 
-// RecoverFromOldRecords checks that the record on a disk snapshot cuts no event that was committed
+// RecoverFromOldRecords checks that the record on a disk snapshot truncates no event that was committed
 // later. Its backend has Location.Replays and a file.DelayedMarker. It returns what dir must then hold.
 func RecoverFromOldRecords(t *testing.T, b file.Backend, dir string) (files map[string]string) {
 	must := func(err error) {

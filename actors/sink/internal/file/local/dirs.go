@@ -73,9 +73,8 @@ func (b *backend) ownRoot() (*os.Root, error) {
 	return b.rootOf(b.Dir)
 }
 
-// dropMoved forgets the root of dir when another directory, or none, is called
-// so by now: somebody has removed the one that was open, and made it anew. What
-// is still to be done in the old one keeps it open.
+// dropMoved forgets the root of dir if that path names another directory, or none: somebody has
+// removed or recreated the open one. The old root stays open for the work that is pending in it.
 func (b *backend) dropMoved(dir string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -17,16 +17,27 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
 )
 
+// backend is safe for concurrent use. It reaches every file through an os.Root, so a path
+// that is made of event headers cannot leave the sink's directory.
 type backend struct {
-	file.Location
+	file.Location // never changes after Open
 
-	syncing sync.Mutex // held during SyncNames; taken before mu
-	syncErr error      // of a failed fsync, which a retry could not make good
+	// syncing is held during SyncNames, and is taken before mu. Without it a second call could
+	// find dirs empty, and return while the first is still syncing the directories that it needs.
+	syncing sync.Mutex
+	// syncErr is the first failed fsync of a directory, and is never cleared: the kernel may
+	// have dropped the changes, so a retry that succeeds would prove nothing. Guarded by syncing.
+	syncErr error
 
-	mu    sync.Mutex
+	// mu guards the fields below.
+	mu sync.Mutex
+	// roots are the open directories by absolute path: Dir, and those of recovered records.
 	roots map[string]*os.Root
-	moved []*os.Root // of directories that are gone by now
-	dirs  []dirEntry // whose entries changed: the next SyncNames syncs them
+	// moved are roots whose directory was removed or replaced. They stay open until Close,
+	// because entries of dirs may refer to them.
+	moved []*os.Root
+	// dirs have entries that are not durable yet. The next SyncNames takes and syncs them.
+	dirs []dirEntry
 }
 
 // Open is a file.Open. The location's Dir must be absolute.
@@ -66,6 +77,7 @@ func (b *backend) Stage(_ context.Context, rec *file.Record) (file.Writer, error
 		return nil, err
 	}
 	if rec.Final != rec.Path {
+		// Prepare the final name first: if it were taken, Publish would have to pick another.
 		if err := b.makeDirs(root, path.Dir(rec.Final)); err != nil {
 			return nil, err
 		}
@@ -73,6 +85,7 @@ func (b *backend) Stage(_ context.Context, rec *file.Record) (file.Writer, error
 			return nil, file.ErrNameTaken
 		}
 	}
+	// O_EXCL keeps two sinks, or two runs of one, from appending to the same file.
 	f, err := root.OpenFile(rec.Path, os.O_CREATE|os.O_EXCL|os.O_RDWR|os.O_APPEND, 0o644)
 	if errors.Is(err, fs.ErrExist) {
 		return nil, file.ErrNameTaken
@@ -80,6 +93,7 @@ func (b *backend) Stage(_ context.Context, rec *file.Record) (file.Writer, error
 	if err != nil {
 		return nil, err
 	}
+	// Recover truncates only the file with this identity, never another that took its name.
 	if rec.Device, rec.Inode, err = identity(f); err != nil {
 		_ = f.Close()
 		return nil, err
@@ -90,6 +104,7 @@ func (b *backend) Stage(_ context.Context, rec *file.Record) (file.Writer, error
 		}
 	}
 	_ = lockFile(f) // not every file system can
+	// Without an fsync of the directory, a power loss could drop the file with its committed events.
 	b.changed(dirEntry{root, path.Dir(rec.Path)})
 	return &writer{os: f, path: path.Join(rec.Dir, rec.Path)}, nil
 }
@@ -139,9 +154,9 @@ func (b *backend) Close() { b.closeRoots() }
 // namesMax bounds how many taken names a rename passes over.
 const namesMax = 10_000
 
-// renameFree renames from to to, or to a name like it that is free: what
-// somebody else has put there is not overwritten. A missing from is done
-// already.
+// renameFree renames from to to, or to a similar name if that is taken, so that no other
+// writer's file is overwritten. It returns the directories to sync. A missing from is no
+// error: a Publish that is repeated after a crash finds the file renamed already.
 func renameFree(root *os.Root, from, to string) ([]dirEntry, error) {
 	gone := func() bool {
 		_, err := root.Lstat(from)
@@ -171,21 +186,23 @@ func renameFree(root *os.Root, from, to string) ([]dirEntry, error) {
 	return []dirEntry{{root, path.Dir(from)}, {root, path.Dir(free)}}, nil
 }
 
-// writer is a file that is open for appending.
+// writer is a file that is open for appending. Sync may run concurrently with the other
+// methods, so it uses only os.
 type writer struct {
-	os   *os.File
-	path string // absolute
-	size int64
+	os   *os.File // opened with O_APPEND
+	path string   // absolute, as at Stage
+	size int64    // bytes written. Undo does not lower it: no Write follows an Undo
 }
 
-// writeOutBytes, a power of two, are the pieces in which a file goes to the disk before
-// anybody syncs it: the disk would stand still between two syncs otherwise.
+// writeOutBytes, a power of two, is the size of the pieces whose writeback starts before an
+// fsync asks for it. Otherwise the disk would be idle between two fsyncs.
 const writeOutBytes = 1 << 20
 
 func (w *writer) Write(_ context.Context, p []byte) (int, error) {
 	n, err := w.os.Write(p)
 	before := w.size
 	w.size += int64(n)
+	// Only whole pieces: the page at the end would be written again after the next append.
 	if from, to := before&^(writeOutBytes-1), w.size&^(writeOutBytes-1); to > from {
 		beginWriteOut(w.os, from, to-from)
 	}

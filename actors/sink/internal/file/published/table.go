@@ -140,9 +140,9 @@ func inParallel(ctx context.Context, names []string, do func(ctx context.Context
 
 var errEnough = errors.New("above the limit")
 
-// Survey counts the files that need w, and stops once they have more than limit bytes. It changes none.
+// Scan counts the files that need w, and stops once they have more than limit bytes. It changes none.
 // Like Rewrite, it may fail with a widen.InexactError.
-func (t Table) Survey(ctx context.Context, w *table.Widening, limit int64) (table.Progress, error) {
+func (t Table) Scan(ctx context.Context, w *table.Widening, limit int64) (table.Progress, error) {
 	found := table.Progress{Columns: w.Describe(nil)}
 	var first string
 	var mu sync.Mutex

@@ -7,6 +7,7 @@
 package s3
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -209,8 +210,6 @@ func uniqueKey(rec file.Record) string {
 func keyWith(rec file.Record, id string) string {
 	dir, name := path.Split(objectKey(rec))
 	stem := fileNumber.FindString(name)
-	if stem == "" {
-		stem = name
-	}
+	stem = cmp.Or(stem, name)
 	return dir + stem + "-" + strings.ToLower(id[:min(len(id), idInName)]) + name[len(stem):]
 }

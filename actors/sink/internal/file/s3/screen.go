@@ -79,22 +79,22 @@ func (s *screen) check(ctx context.Context, keys []string) ([]error, error) {
 			unknown = append(unknown, i)
 		}
 	}
-	doubtful, err := s.probeAll(ctx, keys, unknown, refusals)
-	if err != nil || len(doubtful) == 0 {
+	suspects, err := s.probeAll(ctx, keys, unknown, refusals)
+	if err != nil || len(suspects) == 0 {
 		return refusals, err
 	}
 	if !s.anyWorks(ctx) {
 		// A policy may deny nothing but multipart uploads, so only a real upload shows an outage.
 		if s.anyStuck() {
-			return nil, refusals[doubtful[0]]
+			return nil, refusals[suspects[0]]
 		}
-		for _, i := range doubtful {
+		for _, i := range suspects {
 			refusals[i] = nil
 		}
 		return refusals, nil
 	}
-	doubtful, err = s.probeAll(ctx, keys, doubtful, refusals)
-	for _, i := range doubtful {
+	suspects, err = s.probeAll(ctx, keys, suspects, refusals)
+	for _, i := range suspects {
 		s.note(keys[i], refusals[i])
 	}
 	return refusals, err
@@ -102,7 +102,7 @@ func (s *screen) check(ctx context.Context, keys []string) ([]error, error) {
 
 // probeAll probes the chosen keys, and returns those that may be refused, with the reasons in
 // results. An error is an outage.
-func (s *screen) probeAll(ctx context.Context, keys []string, chosen []int, results []error) (doubtful []int, err error) {
+func (s *screen) probeAll(ctx context.Context, keys []string, chosen []int, results []error) (suspects []int, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var workers task.Group
@@ -126,10 +126,10 @@ func (s *screen) probeAll(ctx context.Context, keys []string, chosen []int, resu
 	}
 	for _, i := range chosen {
 		if results[i] != nil {
-			doubtful = append(doubtful, i)
+			suspects = append(suspects, i)
 		}
 	}
-	return doubtful, nil
+	return suspects, nil
 }
 
 // anyWorks probes the last key that worked, and one directly below hdfs.path.

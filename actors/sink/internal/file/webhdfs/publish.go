@@ -145,7 +145,7 @@ func (b *backend) Discard(rec file.Record) error {
 }
 
 const (
-	repairWait = 2 * time.Minute // twice the life of a dead DataNode's lease
+	repairWait = 2 * time.Minute // twice the duration of a dead DataNode's lease
 	repairPoll = 500 * time.Millisecond
 )
 

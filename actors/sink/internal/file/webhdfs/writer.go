@@ -126,7 +126,7 @@ func (w *writer) awaitReplicas(ctx context.Context, size int64) (int, error) {
 	}
 }
 
-// Undo drops what is not sent. Publish cuts off the rest.
+// Undo drops what is not sent. Publish truncates the rest.
 func (w *writer) Undo(length int64) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()

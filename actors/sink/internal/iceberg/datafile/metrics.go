@@ -59,7 +59,7 @@ func bounds(c parquet.Summary) (lower, upper []byte) {
 	case c.Kind == datum.Bytes:
 		return c.Min[:min(len(c.Min), maxBoundLength)], upperBytes(c.Max)
 	case c.Kind == datum.Fixed && len(c.Min) >= maxBoundLength:
-		// A fixed cannot be cut, and one of 16 bytes may be a UUID, which Java orders as signed.
+		// A fixed cannot be truncated, and one of 16 bytes may be a UUID, which Java orders as signed.
 		return nil, nil
 	}
 	return c.Min, c.Max
@@ -87,7 +87,7 @@ func cutString(s []byte) (prefix []byte, whole bool) {
 	return s[:end], end == len(s)
 }
 
-// upperString returns a short string that is not below s, nor below any that s was cut from.
+// upperString returns a short string that is not below s, nor below any that s was truncated from.
 func upperString(s []byte) []byte {
 	const firstSurrogate, afterSurrogates = 0xd800, 0xe000
 	prefix, whole := cutString(s)

@@ -217,8 +217,8 @@ const (
 	Keep Choice = iota
 	// Take gives it the other row's value.
 	Take
-	// Doubt says that either row may have the current value. Unless those are equal, it gets the placeholder.
-	Doubt
+	// Ambiguous says that either row may have the current value. Unless those are equal, it gets the placeholder.
+	Ambiguous
 )
 
 // Rule chooses for a cell, and says what its origin is if it changes.
@@ -245,7 +245,7 @@ func (l *Layout) Fill(row []byte, otherLayout *Layout, other []byte, rule Rule) 
 			own.Data = chosenValue(choice, own, given)
 			lacks = isPlaceholder(own)
 		}
-		if choice == Take || choice == Doubt && lacks {
+		if choice == Take || choice == Ambiguous && lacks {
 			origins[f.ID] = origin
 		}
 		dst = append(dst, own.Data...)
@@ -266,7 +266,7 @@ func (l *Layout) Fill(row []byte, otherLayout *Layout, other []byte, rule Rule) 
 
 // chosenValue returns the datum of a cell that is not kept. A value that its column cannot hold becomes the placeholder.
 func chosenValue(choice Choice, own, given datum.Value) []byte {
-	if isPlaceholder(own) && (choice == Doubt || given.IsNull() || isPlaceholder(given)) { // a long value was not null
+	if isPlaceholder(own) && (choice == Ambiguous || given.IsNull() || isPlaceholder(given)) { // a long value was not null
 		return own.Data
 	}
 	value, fits := appendAs(nil, given, own.Type)

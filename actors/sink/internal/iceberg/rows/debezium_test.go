@@ -166,7 +166,7 @@ func TestPlaceholdersAreFilledFromTheEarlierRow(t *testing.T) {
 		if got, want := show(row.Layout, filled), "v="+c.value+" n=2 _source_ms=5 _source_position=6"; got != want || left {
 			t.Errorf("the filled row is %s (unchanged: %t), want %s", got, left, want)
 		}
-		doubt := func(_, _ Cell) (Choice, Origin) { return Doubt, nil }
+		doubt := func(_, _ Cell) (Choice, Origin) { return Ambiguous, nil }
 		if same := old.Layout.Fill(old.Data, old.Layout, old.Data, doubt); string(same.Row) != string(old.Data) {
 			t.Errorf("%s, in doubt against itself, has become %s", c.value, show(old.Layout, same.Row))
 		}

@@ -119,7 +119,7 @@ func (m *Maker) Row(dst []byte, batch []record.View, s *record.Slab, i int) (row
 	}
 	before := m.state
 	err = m.put(&row, dst, noRecords)
-	// Only a record that lands may bring columns for the rest of its batch, and only if those are sure to land too.
+	// Only a record that is written may bring columns for the rest of its batch, and only if those are sure to be written too.
 	// One rewrite then does for the whole batch.
 	changes := err == nil && m.layout.version != before.layout.version || err != nil && isWidening(err)
 	if changes && e.input == inputJSON && !slices.ContainsFunc(m.layout.Schema.Fields(), isRequired) {

@@ -154,7 +154,7 @@ func (v *View) replacedRows(ctx context.Context, t *catalog.Table, p Prepared, a
 	defer reader.Close()
 	replaced := datafile.Deletes{}
 	if p.Truncates {
-		s, err := v.survey(ctx, t, &p.Removed)
+		s, err := v.scanSourceTables(ctx, t, &p.Removed)
 		if err != nil {
 			return nil, err
 		}

@@ -51,51 +51,6 @@ func projection(t *catalog.Table, columns []iceberg.NestedField) (*parquet.Schem
 	return datafile.SchemaOf(iceberg.NewSchema(0, fields...))
 }
 
-// scanOrigins visits the live rows of t that have origins.
-func (v *View) scanOrigins(ctx context.Context, t *catalog.Table, visit func(Key, map[int]rows.Origin)) error {
-	schema, err := projection(t, originColumns)
-	if err != nil {
-		return err
-	}
-	for location, f := range v.byLocation {
-		isLive := func(position int64) bool { return !v.deleted.Has(location, position) }
-		err := datafile.Read(ctx, t.Files, f.DataFile, schema, isLive, func(_ int64, row []byte) error {
-			key, rest := cutText(row)
-			text, _ := cutText(rest)
-			if key != nil && text != nil {
-				visit(KeyOf(key), rows.ParseOrigins(text))
-			}
-			return nil
-		})
-		if err != nil {
-			return fmt.Errorf("find the rows that a late change corrects: %w", err)
-		}
-	}
-	return nil
-}
-
-// scanSources visits the live rows of t that have a key.
-func (v *View) scanSources(ctx context.Context, t *catalog.Table, visit func(f *file, position int64, key, source []byte, order rows.Order)) error {
-	schema, err := projection(t, sourceColumns)
-	if err != nil {
-		return err
-	}
-	for location, f := range v.byLocation {
-		isLive := func(position int64) bool { return !v.deleted.Has(location, position) }
-		err := datafile.Read(ctx, t.Files, f.DataFile, schema, isLive, func(position int64, row []byte) error {
-			source, rest := cutText(row)
-			if key, rest := cutText(rest); key != nil {
-				visit(f, position, key, source, orderOf(rest))
-			}
-			return nil
-		})
-		if err != nil {
-			return fmt.Errorf("find the rows that a TRUNCATE removes: %w", err)
-		}
-	}
-	return nil
-}
-
 // cutText reads a nullable string, and returns nil for null.
 func cutText(row []byte) (text, rest []byte) {
 	if row[0] == datum.NullBranch {
@@ -103,6 +58,46 @@ func cutText(row []byte) (text, rest []byte) {
 	}
 	length, rest := datum.CutLong(row[1:])
 	return rest[:length], rest[length:]
+}
+
+// scanLive visits the rows of t that are not deleted.
+func (v *View) scanLive(ctx context.Context, t *catalog.Table, columns []iceberg.NestedField, what string, visit func(f *file, position int64, row []byte)) error {
+	schema, err := projection(t, columns)
+	if err != nil {
+		return err
+	}
+	for location, f := range v.byLocation {
+		isLive := func(position int64) bool { return !v.deleted.Has(location, position) }
+		err := datafile.Read(ctx, t.Files, f.DataFile, schema, isLive, func(position int64, row []byte) error {
+			visit(f, position, row)
+			return nil
+		})
+		if err != nil {
+			return fmt.Errorf("find the rows that %s: %w", what, err)
+		}
+	}
+	return nil
+}
+
+// scanOrigins visits the live rows of t that have origins.
+func (v *View) scanOrigins(ctx context.Context, t *catalog.Table, visit func(Key, map[int]rows.Origin)) error {
+	return v.scanLive(ctx, t, originColumns, "a late change corrects", func(_ *file, _ int64, row []byte) {
+		key, rest := cutText(row)
+		text, _ := cutText(rest)
+		if key != nil && text != nil {
+			visit(KeyOf(key), rows.ParseOrigins(text))
+		}
+	})
+}
+
+// scanSources visits the live rows of t that have a key.
+func (v *View) scanSources(ctx context.Context, t *catalog.Table, visit func(f *file, position int64, key, source []byte, order rows.Order)) error {
+	return v.scanLive(ctx, t, sourceColumns, "a TRUNCATE removes", func(f *file, position int64, row []byte) {
+		source, rest := cutText(row)
+		if key, rest := cutText(rest); key != nil {
+			visit(f, position, key, source, orderOf(rest))
+		}
+	})
 }
 
 // scanKeys visits the wanted rows of a data file that have a key, and counts those that have none.

@@ -60,7 +60,7 @@ func (c *Changes) correctCopy(m move, h *halves, by corrections) error {
 		switch asOwn(late) {
 		case rows.Take:
 			h.old = new(*late)
-		case rows.Doubt:
+		case rows.Ambiguous:
 			h.InOrder = false
 		}
 	}

@@ -22,7 +22,7 @@ import (
 var (
 	// beginning ends the origin of a placeholder whose old key has had no value yet.
 	beginning = rows.Origin{{}}
-	// unknowable is the origin of a value in doubt. No late change follows it.
+	// unknowable is the origin of an ambiguous value. No late change follows it.
 	unknowable = rows.Origin{{Order: rows.Order{TimestampMs: math.MaxInt64, SourceMs: math.MaxInt64, SourcePosition: math.MaxInt64}}}
 )
 
@@ -130,7 +130,7 @@ func passes(change, move rows.Order) rows.Choice {
 	case -1:
 		return rows.Take
 	case 0:
-		return rows.Doubt
+		return rows.Ambiguous
 	}
 	return rows.Keep
 }
@@ -141,8 +141,8 @@ func offer(offered, known rows.Origin, most rows.Choice) (rows.Choice, rows.Orig
 	switch {
 	case most == rows.Keep, sure && order <= 0:
 		return rows.Keep, nil
-	case most == rows.Doubt, !sure:
-		return rows.Doubt, unknowable
+	case most == rows.Ambiguous, !sure:
+		return rows.Ambiguous, unknowable
 	}
 	return rows.Take, offered
 }

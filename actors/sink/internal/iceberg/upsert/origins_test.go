@@ -101,8 +101,8 @@ func TestWhatALateChangeCorrects(t *testing.T) {
 		"nothing of another key":         {of(Key{'d'}, 15), moved, value(), rows.Keep, nil},
 		"nothing whose copy was not had": {of(keyB, 30), placeholder(b), value(), rows.Keep, nil},
 
-		"at the place of the departure": {of(keyB, 40), moved, value(), rows.Doubt, slices.Concat(rows.Origin{b}, unknowable)},
-		"at the place of the arrival":   {own(40), moved, value(), rows.Doubt, unknowable},
+		"at the place of the departure": {of(keyB, 40), moved, value(), rows.Ambiguous, slices.Concat(rows.Origin{b}, unknowable)},
+		"at the place of the arrival":   {own(40), moved, value(), rows.Ambiguous, unknowable},
 	})
 }
 

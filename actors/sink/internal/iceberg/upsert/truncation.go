@@ -75,8 +75,8 @@ func noteLatest(bySource map[string]rows.Order, source string, order rows.Order)
 	}
 }
 
-// survey is what the live rows of a table say about their source tables.
-type survey struct {
+// sourceTables is what the live rows of a table say about their source tables.
+type sourceTables struct {
 	// truncated are the rows that the table's truncations remove.
 	truncated datafile.Deletes
 	count     int64
@@ -88,7 +88,7 @@ type survey struct {
 // span is the first and the last change of a source table.
 type span struct{ first, last rows.Order }
 
-func (s *survey) note(source string, change rows.Order) {
+func (s *sourceTables) note(source string, change rows.Order) {
 	switch known := s.spans[source]; {
 	case known == nil:
 		s.spans[source] = &span{change, change}
@@ -99,9 +99,9 @@ func (s *survey) note(source string, change rows.Order) {
 	}
 }
 
-// survey reads the record columns of the whole table. Truncations are too rare for a place in the index.
-func (v *View) survey(ctx context.Context, t *catalog.Table, removed *Removed) (*survey, error) {
-	s := &survey{truncated: datafile.Deletes{}, spans: map[string]*span{}}
+// scanSourceTables reads the record columns of the whole table. Truncations are too rare for a place in the index.
+func (v *View) scanSourceTables(ctx context.Context, t *catalog.Table, removed *Removed) (*sourceTables, error) {
+	s := &sourceTables{truncated: datafile.Deletes{}, spans: map[string]*span{}}
 	byIdentifier := map[string]string{}
 	for source := range removed.Truncations {
 		for _, topic := range DefaultTopics(source) {
@@ -132,7 +132,7 @@ func (v *View) truncate(ctx context.Context, t *catalog.Table, removed *Removed,
 	}
 	earlier := removed.Truncations
 	removed.addTruncations(c.truncations)
-	s, err := v.survey(ctx, t, removed)
+	s, err := v.scanSourceTables(ctx, t, removed)
 	if err != nil {
 		return nil, err
 	}
@@ -154,14 +154,14 @@ func (v *View) truncate(ctx context.Context, t *catalog.Table, removed *Removed,
 	}
 	removes, err := v.truncateUnnamed(ctx, t, removed, s, c, sources)
 	if err == nil && removes {
-		s, err = v.survey(ctx, t, removed)
+		s, err = v.scanSourceTables(ctx, t, removed)
 	}
 	return s.truncated, err
 }
 
 // warnOfRename names the source tables whose changes all precede those of one that is truncated.
 // No event tells whether that is such a table under a new name.
-func (v *View) warnOfRename(source string, s *survey, c *Changes) {
+func (v *View) warnOfRename(source string, s *sourceTables, c *Changes) {
 	var before []string
 	for other, span := range s.spans {
 		_, truncated := c.truncations[other]
@@ -177,7 +177,7 @@ func (v *View) warnOfRename(source string, s *survey, c *Changes) {
 }
 
 // truncateUnnamed lets a truncation remove the unnamed rows too, unless anything shows another source table.
-func (v *View) truncateUnnamed(ctx context.Context, t *catalog.Table, removed *Removed, s *survey, c *Changes, sources Sources) (removes bool, err error) {
+func (v *View) truncateUnnamed(ctx context.Context, t *catalog.Table, removed *Removed, s *sourceTables, c *Changes, sources Sources) (removes bool, err error) {
 	if _, done := c.truncations[unnamed]; done {
 		return false, nil
 	}

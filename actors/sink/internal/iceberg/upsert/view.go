@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"slices"
 
 	"github.com/apache/iceberg-go"
@@ -155,11 +156,7 @@ func (v *View) followDeletes(ctx context.Context, t *catalog.Table, deletes []ic
 			v.deleted.Add(location, position)
 		}
 	}
-	for location := range v.deleted {
-		if v.byLocation[location] == nil {
-			delete(v.deleted, location)
-		}
-	}
+	maps.DeleteFunc(v.deleted, func(location string, _ *datafile.Positions) bool { return v.byLocation[location] == nil })
 	v.applied = applied
 	return nil
 }

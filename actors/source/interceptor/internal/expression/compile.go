@@ -78,8 +78,8 @@ func (in *Interceptor) compile(s topologies.Settings, property string, result ex
 
 // describe is err in one line, with its place in the expression.
 func (p *program) describe(err error) string {
-	var placed *file.Error
-	if !errors.As(err, &placed) {
+	placed, ok := errors.AsType[*file.Error](err)
+	if !ok {
 		return clip(err.Error(), 200)
 	}
 	return fmt.Sprintf("%s, at character %d of the expression", clip(placed.Message, 200), min(placed.From+1, len([]rune(p.source))))

@@ -151,7 +151,7 @@ func (t *table) parse(w *writer, line []byte) error {
 		err = fmt.Errorf("expected %d values separated by %q, found %d", len(fields), b.delimiter, len(values))
 	}
 	if err != nil || !t.ofFile && b.delimiter == "," && !csvtext.HasBareComma(line) {
-		if err = t.blameDelimiter(line, err); err != nil {
+		if err = t.checkDelimiter(line, err); err != nil {
 			return err
 		}
 	}
@@ -168,9 +168,9 @@ func (t *table) parse(w *writer, line []byte) error {
 	return nil
 }
 
-// blameDelimiter replaces err if line has the right number of another delimiter. Without an err,
+// checkDelimiter replaces err if line has the right number of another delimiter. Without an err,
 // its decimal commas have happened to give the right number of values.
-func (t *table) blameDelimiter(line []byte, err error) error {
+func (t *table) checkDelimiter(line []byte, err error) error {
 	b := t.binding
 	other := csvtext.OtherDelimiter(line, b.delimiter)
 	if other == "" || bytes.Count(line, []byte(other))+1 != len(b.layout.fields) || err == nil && t.config.Has("delimiter") {

@@ -25,12 +25,12 @@ type expander struct {
 	captures []*capture
 	size     int
 	using    []string // the definitions being expanded
-	// blamed is the property that the last error is about.
-	blamed string
+	// errProperty is the property that the last error is about.
+	errProperty string
 }
 
 func newExpander(c *config, isGrok bool) *expander {
-	return &expander{config: c, isGrok: isGrok, blamed: "pattern"}
+	return &expander{config: c, isGrok: isGrok, errProperty: "pattern"}
 }
 
 func groupName(i int) string { return fmt.Sprint("g", i) }
@@ -60,7 +60,7 @@ func (x *expander) expand(property, text string, standard bool) (string, error) 
 		}
 		x.size += n
 		if x.size > expandedMax {
-			return "", x.blame("pattern", fmt.Errorf("with its definitions the pattern is longer than %d KiB; use fewer of them", expandedMax>>10))
+			return "", x.errorIn("pattern", fmt.Errorf("with its definitions the pattern is longer than %d KiB; use fewer of them", expandedMax>>10))
 		}
 		out.WriteString(piece)
 		masked.WriteString(mask(rest[:n], piece))
@@ -68,7 +68,7 @@ func (x *expander) expand(property, text string, standard bool) (string, error) 
 	}
 	if !standard {
 		if _, err := x.config.env.Regex(masked.String()); err != nil {
-			return "", x.blame(property, fmt.Errorf("%w; correct the pattern, and try it with sluice parse", withoutPattern(err)))
+			return "", x.errorIn(property, fmt.Errorf("%w; correct the pattern, and try it with sluice parse", withoutPattern(err)))
 		}
 	}
 	return out.String(), nil
@@ -85,8 +85,8 @@ func mask(written, piece string) string {
 	return filler
 }
 
-func (x *expander) blame(property string, err error) error {
-	x.blamed = property
+func (x *expander) errorIn(property string, err error) error {
+	x.errProperty = property
 	return err
 }
 
@@ -97,7 +97,7 @@ func (x *expander) next(property, rest string, standard bool, classes *int) (pie
 		if m := backReference.FindStringSubmatch(rest); m != nil {
 			i := slices.IndexFunc(x.captures, func(c *capture) bool { return c.name == dotted(m[1]) })
 			if i < 0 {
-				return "", 0, x.blame(property, fmt.Errorf("%s refers to no earlier group; correct the name", m[0]))
+				return "", 0, x.errorIn(property, fmt.Errorf("%s refers to no earlier group; correct the name", m[0]))
 			}
 			return `\k<` + groupName(i) + ">", len(m[0]), nil
 		}
@@ -154,18 +154,18 @@ func dotted(name string) string {
 func (x *expander) reference(property, rest string, standard bool) (piece string, n int, err error) {
 	m := grokReference.FindStringSubmatch(rest)
 	if m == nil {
-		return "", 0, x.blame(property, fmt.Errorf("%.30q is no grok reference; write %%{PATTERN}, %%{PATTERN:field} or %%{PATTERN:field:type}", rest))
+		return "", 0, x.errorIn(property, fmt.Errorf("%.30q is no grok reference; write %%{PATTERN}, %%{PATTERN:field} or %%{PATTERN:field:type}", rest))
 	}
 	name, fieldName, typeName := m[1], m[2], m[3]
 	if slices.Contains(x.using, name) || len(x.using) == nestingMax {
-		return "", 0, x.blame(property, fmt.Errorf("%s uses itself, or definitions nest more than %d deep; remove a reference", name, nestingMax))
+		return "", 0, x.errorIn(property, fmt.Errorf("%s uses itself, or definitions nest more than %d deep; remove a reference", name, nestingMax))
 	}
 	piece = "(?:"
 	if fieldName != "" {
 		typ := impliedType(name, standard)
 		if typeName != "" {
 			if typ, err = typeNamed(typeName); err != nil {
-				return "", 0, x.blame(property, fmt.Errorf("%s: %w", m[0], err))
+				return "", 0, x.errorIn(property, fmt.Errorf("%s: %w", m[0], err))
 			}
 		}
 		piece = x.open(fieldName, typ)
@@ -174,7 +174,7 @@ func (x *expander) reference(property, rest string, standard bool) (piece string
 	if own := "definitions." + name; x.config.Has(own) {
 		property, definition, isStandard = own, x.config.String(own), false
 	} else if !isStandard {
-		return "", 0, x.blame(property, unknownPattern(name))
+		return "", 0, x.errorIn(property, unknownPattern(name))
 	}
 	x.using = append(x.using, name)
 	inner, err := x.expand(property, definition, isStandard)

@@ -61,12 +61,7 @@ func fitsDouble(fraction string) bool {
 	return err == nil && string(strconv.AppendFloat(printed[:0], x, 'f', len(decimals), 64)) == strings.TrimSuffix(fraction, ".")
 }
 
-func leadingDigits(s string) (n int) {
-	for n < len(s) && s[n]-'0' <= 9 {
-		n++
-	}
-	return n
-}
+func leadingDigits(s string) int { return len(s) - len(strings.TrimLeft(s, "0123456789")) }
 
 // fractions remembers, by field, what tells a version 1.10 from a price of 1.10. It has at most fieldsMax entries.
 type fractions map[string]*fractionsOfField

@@ -59,7 +59,7 @@ func newSearch(c *config, x *expander, example string) format {
 		err = fmt.Errorf("the pattern names no field; write it like %s", example)
 	}
 	if err != nil {
-		return c.refusePattern(x.blamed, err)
+		return c.refusePattern(x.errProperty, err)
 	}
 	e := &expression{captures: x.captures, line: field{name: "_line"}, mismatch: errNoMatch}
 	if e.part, err = c.env.Regex(`(?s)` + pattern); err == nil {

@@ -88,7 +88,7 @@ func IsJSON(b []byte) bool {
 const (
 	// layout is white space, and the escape of a terminal's colours.
 	layout uint32 = 1<<'\t' | 1<<'\n' | 1<<'\v' | 1<<'\f' | 1<<'\r' | 1<<0x1b
-	// delimiters are those of Hive, FIX and ASCII, and the bell.
+	// delimiters are those of Hive, FIX and ASCII, and BEL.
 	delimiters uint32 = 1<<1 | 1<<2 | 1<<3 | 1<<'\a' | 0xf<<0x1c
 )
 
