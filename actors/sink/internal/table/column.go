@@ -49,7 +49,7 @@ type column struct {
 	UUID  bool   `json:"uuid,omitempty"` // of a Given Fixed
 
 	// Undeclared are members of this record that have gone to _unknown, and Unlisted says that any
-	// may have. Unfilled says that this column's values of earlier rows are still there: see undeclared.go.
+	// may have. Unfilled says that this column's values of earlier rows are still there: see evolve.go.
 	Undeclared []string `json:"undeclared,omitempty"`
 	Unlisted   bool     `json:"unlisted,omitempty"`
 	Unfilled   bool     `json:"unfilled,omitempty"`

@@ -1,6 +1,6 @@
 // Package table turns typed records into the rows of tables whose schemas evolve with theirs.
 //
-// For each schema, once: its types get their stable names (rename.go), the table gains what it
+// For each schema, once: its types get their stable names (names.go), the table gains what it
 // lacks (evolve.go), and a plan is made (resolve.go). A record then only runs that plan.
 // Plain JSON has no schema, so its values make the table grow (plain.go, grow.go).
 //

@@ -3,7 +3,7 @@
 // event.go decides what happens to a body and its headers. search.go walks through JSON and
 // escapes down to plain text, where detect*.go find personal data, fields*.go the values of named
 // fields and hidden.go their copies. encoding.go removes what would hide a match.
-// replace.go makes what takes a match's place.
+// matches.go picks the matches, and makes what takes a match's place.
 package redaction
 
 import (
