@@ -2,8 +2,10 @@ package broker
 
 import (
 	"math/rand/v2"
+	"slices"
 
 	"github.com/sluicehq/sluice/actors/broker/internal/throttle"
+	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/actors/txn"
@@ -78,4 +80,28 @@ func assemble(env Env, restored persistence.Restored) *Broker {
 		stopOrder:  []*loop{offsets.loop, dirs.loop, skipper.loop, disks.loop, pl.loop, held.loop, re.loop, sc.loop, reg.loop, l.loop},
 	}
 	return b
+}
+
+// nodeEnv is what every part of the broker has: its node's Env, and the actor to run under.
+// It does not change once the parts have started.
+type nodeEnv struct {
+	Env
+	under spawner
+}
+
+// Node is the number of this node.
+func (e *nodeEnv) Node() int32 { return e.Settings.Node }
+
+// logs are the names of all logs in the store.
+func (e *nodeEnv) logs() map[string]bool {
+	names := map[string]bool{}
+	for _, name := range e.Store.Logs() {
+		names[name] = true
+	}
+	return names
+}
+
+// belongs says whether this node has a replica of p, or is about to.
+func (e *nodeEnv) belongs(p *controller.Partition) bool {
+	return slices.Contains(p.Nodes(), e.Settings.Node)
 }

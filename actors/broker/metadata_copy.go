@@ -1,14 +1,21 @@
 package broker
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/cluster/metacopy"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -85,4 +92,100 @@ func (e *nodeEnv) cipher() metacopy.Cipher {
 		return cipher
 	}
 	return nil
+}
+
+// leadPoll is how often a node asks whether it leads the metadata log, of which it has the only replica.
+const leadPoll = 10 * time.Millisecond
+
+// rebuildMetadata ends the only replica of the metadata with a whole snapshot, after a repair that may
+// have dropped any of its batches. The snapshot joins what is left with the node's second copy.
+// It runs before the controller starts, and can be repeated.
+func (r *recovery) rebuildMetadata(ctx context.Context, metadata partition.Ref) error {
+	if !r.repaired.Load() {
+		return nil
+	}
+	image, err := r.salvageMetadata(r.env.Store.FindLog(metadataLogName))
+	if err != nil {
+		return fmt.Errorf("read the metadata that a repair has left: %w", err)
+	}
+	if image.Epoch == 0 && metadata.LogEnd() == 0 {
+		return nil // it begins like a new one
+	}
+	batches, err := image.Snapshot(time.Now())
+	if err == nil {
+		err = appendSnapshot(ctx, metadata, batches, image.Epoch)
+	}
+	if err != nil {
+		return fmt.Errorf("rebuild the metadata after a repair: %w", err)
+	}
+	return nil
+}
+
+// salvageMetadata also sets metadataWhole.
+func (r *recovery) salvageMetadata(log *persistence.Log) (*controller.Image, error) {
+	batches := func(yield func(record.Batch, error) bool) { eachBatch(log, yield) }
+	left, err := controller.Salvage(nil, batches)
+	if err != nil {
+		return nil, err
+	}
+	saved, err := r.env.copiedMetadata()
+	if err != nil {
+		r.env.Log.Warn("cannot read the second copy of the metadata; continuing with what the repair has left", "err", err)
+		return left, nil
+	}
+	otherNode := func(b controller.Broker) bool { return b.Node != r.env.Node() && b.State != controller.Gone }
+	if saved.ClusterID == "" || saved.ClusterID != cmp.Or(left.ClusterID, saved.ClusterID) || slices.ContainsFunc(saved.Brokers, otherNode) {
+		return left, nil
+	}
+	lostBelow, err := log.LostBelow(math.MaxInt64)
+	if err != nil {
+		return nil, err
+	}
+	r.metadataWhole.Store(lostBelow <= saved.Epoch)
+	r.env.Log.Warn("the repaired node continues with the second copy of its metadata; after a crash, that may lack the last second's changes", "topics", len(saved.Topics()))
+	return controller.Salvage(saved, batches)
+}
+
+// copiedMetadata returns an empty image if the node has no copy.
+func (e *nodeEnv) copiedMetadata() (image *controller.Image, err error) {
+	var saved metacopy.Copy
+	if e.Dir != "" {
+		if saved, err = metacopy.Read(e.Dir, e.cipher()); err != nil {
+			return nil, err
+		}
+	}
+	image, err = controller.Replay(func(yield func(record.Batch, error) bool) {
+		for _, b := range saved.Batches {
+			if !yield(b, nil) {
+				return
+			}
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	image.Epoch = saved.Epoch
+	return image, nil
+}
+
+// appendSnapshot writes batches at offsets from least on: the metadata refers to offsets of its own log.
+// Only a mirror can skip offsets.
+func appendSnapshot(ctx context.Context, metadata partition.Ref, batches []record.Batch, least record.Offset) error {
+	config := metadata.Config()
+	defer metadata.Configure(config)
+	config.Mirror = partition.MirrorCopying
+	metadata.Configure(config)
+	for {
+		end := metadata.HighWatermark()
+		next := max(end, least)
+		for _, b := range batches {
+			record.SetBaseOffset(b, next)
+			record.SetLeaderEpoch(b, -1)
+			next = b.LastOffset() + 1
+		}
+		err := partition.MirrorRef{Ref: metadata, Epoch: metadata.LeaderEpoch()}.Copy(ctx, end, batches, next)
+		if !errors.Is(metadataError(err), controller.ErrNotController) || !backoff.Sleep(ctx, leadPoll) {
+			return err
+		}
+	}
 }

@@ -1,10 +1,17 @@
 package broker
 
 import (
+	"fmt"
+	"maps"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
+	"github.com/sluicehq/sluice/actors/group"
+	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/health"
+	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -67,4 +74,66 @@ func (r *HealthReport) add(p health.NodeProblem) {
 		p.Text = strings.ToValidUTF8(p.Text[:problemBytesMax], "") + "…"
 	}
 	r.Problems = append(r.Problems, p)
+}
+
+// lossWarningLasts lets the next working day see what has happened in the night.
+const lossWarningLasts = 24 * time.Hour
+
+// recentLosses are the partitions that this run of the node has come to lead with a log that may lack committed records.
+type recentLosses struct {
+	mu sync.Mutex
+	at map[partition.ID]time.Time
+}
+
+func (l *recentLosses) add(id partition.ID, now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.at == nil {
+		l.at = map[partition.ID]time.Time{}
+	}
+	l.at[id] = now
+}
+
+// warnings has at most one.
+func (l *recentLosses) warnings(now time.Time) []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	maps.DeleteFunc(l.at, func(_ partition.ID, at time.Time) bool { return now.Sub(at) > lossWarningLasts })
+	if len(l.at) == 0 {
+		return nil
+	}
+	var names []string
+	for id := range l.at {
+		names = append(names, id.String())
+	}
+	slices.Sort(names)
+	return []string{fmt.Sprintf("%s (%s) had no other replica, and may lack acknowledged records: the node started on an empty data directory, or not on its latest one. "+
+		"If that was a mistake, see docs/operate/node-failures.md#copies-of-a-data-directory",
+		plural.Count(len(names), "partition"), plural.Some(names, namedReplicas))}
+}
+
+// unreadyNamedMax bounds the groups that a HealthReport names.
+const unreadyNamedMax = 10
+
+// UnreadyGroups are the streams groups that this node coordinates and that need an operator, by name.
+// It does not block.
+func (c *Coordination) UnreadyGroups() (list []group.Unready) {
+	for _, ref := range c.Groups() {
+		list = append(list, ref.Unready()...)
+	}
+	slices.SortFunc(list, func(a, b group.Unready) int { return strings.Compare(a.Group, b.Group) })
+	return list
+}
+
+// GroupWarnings describe the UnreadyGroups of a node of the cluster, which may be this one.
+func (b *Broker) GroupWarnings(node int32) []string { return b.Watchdog.report(node).GroupWarnings }
+
+func groupWarnings(unready []group.Unready) (warnings []string) {
+	for i, g := range unready {
+		if i == unreadyNamedMax {
+			return append(warnings, fmt.Sprintf("sluice health names %s that cannot work", plural.Count(len(unready)-i, "more streams group")))
+		}
+		warnings = append(warnings, g.Reason)
+	}
+	return warnings
 }

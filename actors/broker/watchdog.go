@@ -14,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/actors/txn"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/health"
+	"github.com/sluicehq/sluice/internal/period"
 )
 
 const (
@@ -269,3 +270,73 @@ func (w *Watchdog) WhileConnected() context.Context { return w.isolation.whileCo
 
 // Isolated reports whether this node has been without the controller and most other nodes for a second or two.
 func (w *Watchdog) Isolated() bool { return w.WhileConnected().Err() != nil }
+
+var probationBackoff = backoff.Policy{Min: 10 * time.Second, Max: period.Probation.Duration()}
+
+// probation keeps leadership from returning to a disk or replica that has recovered: longer after
+// each relapse, so that a fault which comes and goes does not move leaders to and fro.
+type probation struct {
+	relapses int
+	sick     bool
+	lastSick time.Time
+}
+
+// update takes the result of one check, and reports whether the probation lasts.
+func (p *probation) update(sick bool) bool {
+	if sick && !p.sick {
+		if p.relapses++; p.forgiven() {
+			p.relapses = 0
+		}
+	}
+	if p.sick = sick; sick {
+		p.lastSick = time.Now()
+	}
+	lasts := time.Since(p.lastSick) < probationBackoff.Delay(p.relapses)
+	period.Probation.FiredOnceIf(!lasts && !p.forgiven(), p.lastSick)
+	return lasts
+}
+
+func (p *probation) forgiven() bool {
+	return p.lastSick.IsZero() || period.ProbationReset.FiredOnceIf(time.Since(p.lastSick) > period.ProbationReset.Duration(), p.lastSick)
+}
+
+const (
+	// A disk is slow when its latency is at least slowLatency, and slowRatio times that of the
+	// other nodes' median. It is stalled from stalledLatency on, whatever the others do.
+	slowLatency    = 400 * time.Millisecond
+	slowRatio      = 4
+	stalledLatency = 4 * time.Second
+	// slowChecks in a row change the verdict, in either direction.
+	slowChecks = 4
+)
+
+// slowDisk judges this node's disk from one latency sample a second.
+type slowDisk struct {
+	slow    bool
+	against int // samples in a row that contradict slow
+	// latency and usual are those of the last sample that was slow.
+	latency, usual time.Duration
+}
+
+// sample takes this disk's latency and those of the other nodes. It returns whether the node
+// should give up leadership now, and what is wrong with the disk; "" if nothing is.
+func (d *slowDisk) sample(latency time.Duration, others []time.Duration) (giveWay bool, problem string) {
+	slices.Sort(others)
+	slow := len(others) > 0 && latency >= max(slowLatency, slowRatio*others[(len(others)-1)/2])
+	if slow {
+		d.latency, d.usual = latency, others[(len(others)-1)/2]
+	}
+	if d.against++; slow == d.slow {
+		d.against = 0
+	} else if d.against == slowChecks {
+		d.slow, d.against = slow, 0
+	}
+	switch {
+	case latency >= stalledLatency:
+		problem = fmt.Sprintf("the disk is stalled: a write takes %s or more", latency.Round(time.Second))
+	case d.slow:
+		problem = fmt.Sprintf("the disk is slow: a write takes %s, and under %s on other nodes",
+			d.latency.Round(10*time.Millisecond), max(d.usual, reportedLatency).Round(10*time.Millisecond))
+	}
+	return d.slow && slow, problem
+}

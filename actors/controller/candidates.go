@@ -1,11 +1,16 @@
 package controller
 
 import (
+	"cmp"
+	"context"
+	"encoding/json"
 	"slices"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicehq/sluice/internal/kafka/brokerid"
+	"github.com/sluicehq/sluice/internal/kafka/logdirs"
 )
 
 // candidates are the nodes that may hold the replicas of a new partition, in tiers. A
@@ -145,4 +150,107 @@ func (in Input) withSpace(nodes []int32, least int) []int32 {
 		return nodes
 	}
 	return roomy
+}
+
+// Only a node knows its directories and its static configs, so it reports that all are cordoned.
+const cordonKind ObjectKind = "cordoned-node" // by node id
+
+// Cordoned reports whether all directories of node are. It keeps its replicas, and gets no others.
+func (i *Image) Cordoned(node int32) bool {
+	return i.cordonReported(node) || i.cordonedByWildcard(node)
+}
+
+func (i *Image) cordonReported(node int32) bool {
+	_, reported := i.Object(cordonKind, strconv.Itoa(int(node)))
+	return reported
+}
+
+func (i *Image) cordonedByWildcard(node int32) bool {
+	value, _ := i.BrokerConfig(node, logdirs.CordonConfig)
+	return value == logdirs.All
+}
+
+// ReportCordon records whether all directories of this node are cordoned, unless the metadata says so.
+func (r Ref) ReportCordon(ctx context.Context, cordoned bool) error {
+	image := r.Image()
+	needed := cordoned && !image.cordonedByWildcard(r.node)
+	if needed == image.cordonReported(r.node) {
+		return nil
+	}
+	report := ObjectChange{Kind: cordonKind, Name: strconv.Itoa(int(r.node))}
+	if needed {
+		report.Value = json.RawMessage("true")
+	}
+	return r.AlterObjects(ctx, report)
+}
+
+// checkCordons refuses replicas on a cordoned node, except the current ones.
+func checkCordons(i *Image, replicas, current []int32) error {
+	for _, node := range replicas {
+		if i.Cordoned(node) && !slices.Contains(current, node) {
+			return refuse(kerr.InvalidReplicaAssignment, "the assignment includes broker %d, but all its log directories are cordoned", brokerid.Of(node))
+		}
+	}
+	return nil
+}
+
+// checkUncordoned refuses a factor above the available nodes, if cordons have lowered their number.
+func checkUncordoned(i *Image, factor, available int) error {
+	for _, b := range i.Brokers {
+		if factor > available && b.State != Gone && i.Cordoned(b.Node) {
+			return refuse(kerr.InvalidReplicationFactor,
+				"a replication factor of %d needs as many brokers, and %d can take replicas: broker %d has all its log directories cordoned (%s)",
+				factor, available, brokerid.Of(b.Node), logdirs.CordonConfig)
+		}
+	}
+	return nil
+}
+
+// replicasUsual is how many replicas outlive the loss of any one, and go on.
+const replicasUsual = 3
+
+// factorFor is the replication factor on so many nodes where no setting gives one. On two nodes it is 1:
+// two replicas would stop with either node.
+func factorFor(nodes int) int {
+	if nodes < replicasUsual {
+		return 1
+	}
+	return replicasUsual
+}
+
+// UsualFactor is how many replicas a topic has where no setting says it: the same
+// whichever node leads. A cluster that one broker has begun keeps that broker's default.
+func (i *Image) UsualFactor() int16 {
+	nodes := len(slices.DeleteFunc(slices.Clone(i.Brokers), func(b Broker) bool { return !i.Stores(b) || b.Remove || b.State == Gone }))
+	if slices.ContainsFunc(i.Brokers, func(b Broker) bool { return !i.Stores(b) }) { // the founders' number says nothing of the brokers'
+		return int16(factorFor(nodes))
+	}
+	if len(i.Founders) < 2 {
+		return 1
+	}
+	for _, node := range i.Founders {
+		if _, registered := i.Broker(node); !registered {
+			nodes++
+		}
+	}
+	return int16(factorFor(nodes))
+}
+
+// defaultFactor is that of a topic whose request gives none.
+func (m *machine) defaultFactor() int64 {
+	return m.now().Shared("default.replication.factor", int64(cmp.Or(m.settings.Factor, m.now().UsualFactor())))
+}
+
+// internalFactor is that of the coordinators' topics on so many nodes. If a setting asks for copies,
+// two nodes keep two: a lost disk must not take the offsets of records that survive it.
+func (m *machine) internalFactor(nodes int) int {
+	asked := m.defaultFactor()
+	for _, name := range []string{"offsets.topic.replication.factor", "transaction.state.log.replication.factor"} {
+		factor, _ := strconv.ParseInt(m.settings.BrokerConfigs[name], 10, 16) // 0 if it is not set
+		asked = max(asked, factor)
+	}
+	if asked > 1 {
+		return max(1, min(nodes, replicasUsual))
+	}
+	return factorFor(nodes)
 }

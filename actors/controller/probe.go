@@ -3,10 +3,14 @@ package controller
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/internal/ask"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // The metadata takes seconds to fence a dead node, and a new partition without a live
@@ -94,4 +98,164 @@ func (in Input) responsive(nodes []int32, least int) []int32 {
 		return nodes
 	}
 	return answered
+}
+
+// Disks are measured only when a decision needs it: before a request that moves replicas,
+// and while the scheduler has replicas to take off a node.
+
+// measuredFor is how long the scheduler goes by one measurement.
+const measuredFor = 5 * time.Second
+
+// measurement is the scheduler's view of the disks.
+type measurement struct {
+	usage   map[int32]DiskUsage
+	at      time.Time
+	running bool
+}
+
+// moves reports whether deciding on request may copy replicas.
+func moves(request any) bool {
+	switch q := request.(type) {
+	case MoveReplicas:
+		return len(q.Partitions) > 0
+	case Drain:
+		return q.Remove && !q.Off
+	case ScaleReplicas, Balance:
+		return true
+	}
+	return false
+}
+
+// reportDisk answers MeasureDisk. A stalled disk must not hold up the actor.
+func (a *Actor) reportDisk(sender *actor.PID) {
+	measure, root := a.env.DiskUsage, a.system.Root
+	if measure == nil || sender == nil {
+		return
+	}
+	task.Go(a.env.Tree.Owner(a.self.Id), func() {
+		if usage, err := measure(); err == nil { // else health reports it
+			root.Send(sender, usage)
+		}
+	})
+}
+
+// measurer returns a function, for another goroutine, that asks the nodes for their disks.
+func (a *Actor) measurer() func(context.Context) map[int32]DiskUsage {
+	targets, system, up := map[int32]*actor.PID{}, a.system, a.input().Up
+	for _, b := range a.image.Brokers {
+		switch {
+		case a.env.DiskUsage == nil || b.State == Gone || b.ControllerOnly || !up(b.Node) || a.term.watch.node(b.Node).cannotMeasure:
+		case b.Node == a.env.Node:
+			targets[b.Node] = a.self
+		default:
+			targets[b.Node] = a.at(b.Node)
+		}
+	}
+	return func(ctx context.Context) map[int32]DiskUsage {
+		var mu sync.Mutex
+		var all task.Group
+		usage := map[int32]DiskUsage{}
+		for node, pid := range targets {
+			all.Start(func() {
+				if u, err := ask.For[DiskUsage](ctx, system, pid, MeasureDisk{}); err == nil {
+					mu.Lock()
+					defer mu.Unlock()
+					usage[node] = u
+				}
+			})
+		}
+		all.Wait()
+		return usage
+	}
+}
+
+// recentUsage is the last measurement if it is recent. Otherwise it starts the next.
+func (a *Actor) recentUsage() (usage map[int32]DiskUsage, ok bool) {
+	t := a.term
+	if a.env.DiskUsage == nil || time.Since(t.disks.at) < measuredFor {
+		return t.disks.usage, true
+	}
+	if !t.disks.running {
+		t.disks.running = true
+		measure, tell := a.measurer(), a.tell
+		task.Go(a.env.Tree.Owner(a.self.Id), func() {
+			ctx, cancel := context.WithTimeout(context.Background(), probeMax)
+			defer cancel()
+			tell(measured{t, measure(ctx)})
+		})
+	}
+	return nil, false
+}
+
+// stalledAfter is how long a move may copy nothing before it stops counting against the
+// scheduler's limits. It spans several measurements of the disks.
+const stalledAfter = 3 * measuredFor
+
+// moveID tells a move from all others, also from earlier ones of its partition.
+type moveID struct {
+	topic TopicID
+	index int32
+	at    record.Offset
+}
+
+// copied is how much the new replicas of a move have, and since when.
+type copied struct {
+	bytes int64
+	since time.Time
+}
+
+// progress tells the moves that use the network from those that are stuck. A stuck move
+// stays in the metadata, and counts again when it goes on. progress holds only moves that
+// were under way at the last prune.
+type progress map[moveID]copied
+
+// advances reports whether the move of p is copying, or may be about to.
+func (pr progress) advances(image *Image, t *Topic, p *Partition, in Input, now time.Time) bool {
+	if p.Target == nil || !in.hasLeader(t, p) {
+		return false
+	}
+	added := slices.DeleteFunc(slices.Clone(p.Target), func(node int32) bool { return slices.Contains(p.Replicas, node) })
+	if image.up(added) < len(added) || slices.ContainsFunc(added, in.isFull) {
+		return false
+	}
+	if in.usage == nil {
+		return true // disks are not measured
+	}
+	var bytes int64
+	for _, node := range added {
+		// A replica that has caught up grows with the producers, whatever becomes of the move.
+		if has := in.usage[node].Replicas[t.ID][p.Index]; has.Filling {
+			bytes += has.Bytes
+		}
+	}
+	id := moveID{t.ID, p.Index, p.TargetAt}
+	if was, known := pr[id]; !known || was.bytes != bytes {
+		pr[id] = copied{bytes, now}
+	}
+	return now.Sub(pr[id].since) < stalledAfter
+}
+
+// prune forgets the moves that have ended.
+func (pr progress) prune(image *Image) {
+	for id := range pr {
+		t, ok := image.byID[id.topic]
+		if !ok || int(id.index) >= len(t.Partitions) {
+			delete(pr, id)
+		} else if p := &t.Partitions[id.index]; p.Target == nil || p.TargetAt != id.at {
+			delete(pr, id)
+		}
+	}
+}
+
+func (in Input) hasLeader(t *Topic, p *Partition) bool {
+	return in.led == nil || in.led(t.Name, p.Index)
+}
+
+// measured is in with the scheduler's view of the disks; false: that is being taken.
+func (in Input) measured() (_ Input, ok bool) {
+	if in.recentUsage == nil {
+		return in, true
+	}
+	in.usage, ok = in.recentUsage()
+	return in, ok
 }

@@ -2,9 +2,14 @@ package controller
 
 import (
 	"encoding/json"
+	"maps"
+	"math"
 	"slices"
+	"strconv"
 
 	"github.com/sluicehq/sluice/internal/cluster/inventory"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/internal/topic/scaling"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -76,4 +81,111 @@ func (m *machine) dropRecordedGaps(topic string) {
 	if _, exists := m.now().Object(inventory.OffsetGaps, topic); exists {
 		m.putObject(Object{Kind: inventory.OffsetGaps, Name: topic})
 	}
+}
+
+// A recovery loses the partitions that a topic gained after the branch, but clients may keep their
+// positions in them. So each partition that the topic gains later begins with an offset gap, up to
+// the topic's growth floor. A floor never falls, and is 0 in a topic that was never recovered.
+
+const (
+	growthFloorKey = "offset"
+	growthFloorMax = 1 << 46 // the widest gap that a partition makes
+)
+
+func growthFloorOf(topic TopicID) Resource {
+	return Resource{inventory.Lineage, "growth-floor/" + topic.Hex()}
+}
+
+// GrowthFloor is the least offset of a record in a partition that a topic gains.
+func (i *Image) GrowthFloor(topic TopicID) record.Offset {
+	floor, _ := strconv.ParseInt(i.configs[growthFloorOf(topic)][growthFloorKey], 10, 64) // there may be none
+	return record.Offset(floor)
+}
+
+// RaisedGrowthFloor returns the item to put after a recovery whose widest gap in a topic has so many
+// offsets, or none if the topic needs none.
+func (i *Image) RaisedGrowthFloor(topic TopicID, gap int64) []inventory.Item {
+	t, exists := i.byID[topic]
+	if !exists || gap <= 0 || inventory.RoleOf(t.Name) != inventory.Records {
+		return nil
+	}
+	began := i.GrowthFloor(topic) // a lost partition, at most
+	if ends := i.removedEnds(topic); len(ends) > t.Lasting() {
+		began = max(began, slices.Max(ends[t.Lasting():]))
+	}
+	return []inventory.Item{{Kind: inventory.GrowthFloor, Name: t.Name, Value: mustJSON(int64(began) + gap)}}
+}
+
+// putGrowthFloor ignores a topic that is gone.
+func (m *machine) putGrowthFloor(topic string, floor record.Offset) {
+	floor = min(floor, growthFloorMax)
+	if t, exists := m.now().topics[topic]; exists && floor > m.now().GrowthFloor(t.ID) {
+		m.stage(change{Configs: &configsSet{growthFloorOf(t.ID), map[string]string{growthFloorKey: string(mustJSON(floor))}}})
+	}
+}
+
+// raiseGrowthFloors is for a forced recovery, which knows no rates.
+func (m *machine) raiseGrowthFloors(in Input) {
+	var items []inventory.Item
+	for _, t := range m.now().Topics() {
+		items = append(items, m.now().RaisedGrowthFloor(t.ID, lineage.WideGapMin)...)
+	}
+	m.putItems(PutItems{Items: items}, in)
+}
+
+// applyGrowthFloor treats the partitions with which t grows to count as removed at the floor.
+func (m *machine) applyGrowthFloor(t *Topic, count int32) {
+	if floor := m.now().GrowthFloor(t.ID); floor > 0 && !copiesOffsets(m.now(), t.ID) {
+		ends := slices.Repeat([]record.Offset{floor}, int(count))
+		clear(ends[:len(t.Partitions)])
+		m.raiseRemovedEnds(t.ID, ends)
+	}
+}
+
+// copiesOffsets reports whether a link or a restore fills a topic.
+func copiesOffsets(i *Image, topic TopicID) bool {
+	_, restoring := i.Object(TierRestoringKind, topic.Hex())
+	return restoring || i.isMirror(topic)
+}
+
+func (i *Image) isMirror(topic TopicID) bool {
+	var mirror linkapi.MirrorPolicy
+	o, _ := i.Object(linkapi.MirrorKind, topic.String())
+	return json.Unmarshal(o.Value, &mirror) == nil && mirror.State != linkapi.Promoted
+}
+
+// recordShrink sets ShrunkTo in the mirror object of a promoted topic. Its copy back would otherwise
+// skip the first records of later partitions with the removed numbers.
+func (m *machine) recordShrink(topic TopicID, count int32) {
+	o, _ := m.now().Object(linkapi.MirrorKind, topic.String())
+	var fields map[string]json.RawMessage
+	if json.Unmarshal(o.Value, &fields) != nil || fields["ends"] == nil || fields["standby"] != nil {
+		return
+	}
+	var earlier int32
+	if json.Unmarshal(fields["shrunkTo"], &earlier) == nil {
+		count = min(count, earlier)
+	}
+	fields["shrunkTo"] = mustJSON(count)
+	m.putFields(o, fields)
+}
+
+// dropCuts removes the linkapi.MirrorPolicy.Cuts of the partitions from count on, which are being
+// deleted. They would hide the records of later partitions with those numbers.
+func (m *machine) dropCuts(topic TopicID, count int32) {
+	o, _ := m.now().Object(linkapi.MirrorKind, topic.String())
+	var fields map[string]json.RawMessage
+	var cuts map[int32]json.RawMessage
+	if json.Unmarshal(o.Value, &fields) != nil || json.Unmarshal(fields["cuts"], &cuts) != nil {
+		return
+	}
+	maps.DeleteFunc(cuts, func(index int32, _ json.RawMessage) bool { return index >= count })
+	fields["cuts"] = mustJSON(cuts)
+	m.putFields(o, fields)
+}
+
+func (m *machine) putFields(o Object, fields map[string]json.RawMessage) {
+	o.Value = mustJSON(fields)
+	o.Version = o.Version%math.MaxInt64 + 1
+	m.putObject(o)
 }

@@ -17,7 +17,7 @@
 //	lossRecovery    loss.go        the report and the offset gap after an election that lost entries
 //	leaderCheck     lineage.go     leaders whose log contradicts the member's
 //	quiescence      quiet.go       when ticks stop, and who campaigns if the leader's node is gone
-//	stall           stall.go       a leader whose entries do not arrive
+//	stall           unfit.go       a leader whose entries do not arrive
 //	fitness         unfit.go       a member that should not lead
 //	storage         catchup.go     what raft reads, and what a follower that lags is sent
 //	sparseReceiver  sparse.go      a sparse append, until it is stored

@@ -2,7 +2,7 @@
 // file per API. apis.go is the table of what is served in which versions, and
 // what is not in it is not advertised.
 //
-// Server listens and dispatches. A request passes the authorizer (authorizer.go), goes to
+// Server listens and dispatches. A request passes the authorizer (access.go), goes to
 // the handler of its subject (handlers.go) and is charged to its quotas (throttler.go).
 //
 // A connection has a goroutine that reads requests and calls their handlers.

@@ -1,7 +1,10 @@
 package kafka
 
 import (
+	"cmp"
 	"fmt"
+	"log/slog"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -9,7 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/kafka/logdirs"
 	"github.com/sluicehq/sluice/runtime/internal/security"
+	"github.com/sluicehq/sluice/topologies/configs"
 )
 
 // storeConfig matches the configs of a keystore, a truststore or revocation lists. The groups
@@ -59,4 +64,65 @@ func (h *configHandler) reloadStores(a controller.Alteration) ([]controller.Conf
 
 func invalidReload(format string, args ...any) error {
 	return &controller.Refusal{Code: kerr.InvalidRequest, Why: fmt.Sprintf(format, args...)}
+}
+
+// logNoEffect warns if name, which was just set for r, has no effect. Kafka's protocol
+// has no place for a warning in a successful response.
+func logNoEffect(log *slog.Logger, r controller.Resource, name string) {
+	if remark := controller.TableOf(r.Kind).Remark(name); remark != "" {
+		log.Warn(remark, "resource", r.Kind, "name", r.Name)
+	}
+}
+
+// checkGroupBounds holds the new configs of a group to those that this node was started
+// with, which the controller does not know.
+func (h *configHandler) checkGroupBounds(a controller.Alteration) error {
+	if a.Kind != controller.GroupResource {
+		return nil
+	}
+	given, next := h.catalog.Settings().Configs, map[string]string{}
+	if !a.Full {
+		maps.Copy(next, h.image().Configs(a.Resource))
+	}
+	var err error
+	for _, op := range a.Ops {
+		switch {
+		case op.Op == controller.Delete:
+			delete(next, op.Name)
+		case op.Op == controller.Set && op.Value != nil:
+			next[op.Name] = *op.Value
+			err = cmp.Or(err, configs.CheckGroupBounds(op.Name, *op.Value, given))
+		}
+	}
+	if err = cmp.Or(err, configs.CheckGroupTiming(next, given)); err != nil {
+		return &controller.Refusal{Code: kerr.InvalidConfig, Why: err.Error()}
+	}
+	return nil
+}
+
+// checkCordon validates a change of cordoned.log.dirs. The controller cannot: it knows no directories.
+func (h *configHandler) checkCordon(a controller.Alteration) error {
+	for _, op := range a.Ops {
+		adds := op.Value != nil && (op.Op == controller.Set || op.Op == controller.Add)
+		if a.Kind != controller.BrokerResource || a.Name == "" || op.Name != logdirs.CordonConfig || !adds {
+			continue
+		}
+		entries := configs.Members(*op.Value)
+		if op.Op == controller.Add {
+			entries = append(entries, configs.Members(h.image().Configs(a.Resource)[op.Name])...)
+		}
+		slices.Sort(entries)
+		if err := h.checkCordonEntries(a.Name, slices.Compact(entries)); err != nil {
+			return &controller.Refusal{Code: kerr.InvalidRequest, Why: err.Error()}
+		}
+	}
+	return nil
+}
+
+func (h *configHandler) checkCordonEntries(brokerID string, entries []string) error {
+	hasPaths := slices.ContainsFunc(entries, func(entry string) bool { return entry != logdirs.All })
+	if hasPaths && brokerID != h.ownID() {
+		return fmt.Errorf("only broker %s can check its %s; send the request there", brokerID, logdirs.CordonConfig)
+	}
+	return logdirs.CheckCordon(entries, h.logDirs.Paths())
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/actors/internal/producers"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/encoding/binread"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -68,4 +69,35 @@ func decodeHistory(b []byte) history {
 		return history{}
 	}
 	return h
+}
+
+// pendingMarkers has the work of each marker, from its first attempt until its partition has it.
+// Readers of committed records wait that long. No key is Missed.
+type pendingMarkers map[Marker]*supervise.Work
+
+func (p pendingMarkers) sent(by *supervise.Incarnation, m Marker) {
+	m.Missed = false
+	if p[m] == nil {
+		p[m] = by.Work("writing a transaction marker to " + m.Partition.String())
+		p[m].Begin()
+	}
+}
+
+func (p pendingMarkers) answered(m Marker, done bool, err error) {
+	m.Missed = false
+	switch work := p[m]; {
+	case work == nil: // it was sent twice
+	case done:
+		work.Done()
+		delete(p, m)
+	default:
+		work.Attempted(err)
+	}
+}
+
+func (p pendingMarkers) drop() {
+	for _, work := range p {
+		work.Done()
+	}
+	clear(p)
 }
