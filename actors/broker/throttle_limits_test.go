@@ -1,4 +1,4 @@
-package throttle
+package broker_test
 
 import (
 	"encoding/json"
@@ -6,15 +6,16 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/broker/internal/throttle"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// imageWith has a topic with one partition on each of nodes 1 and 2, which both move to
+// movingImage has a topic with one partition on each of nodes 1 and 2, which both move to
 // node 3, and the configs of that topic and of brokers by id.
-func imageWith(t *testing.T, topic map[string]string, brokers map[string]map[string]string) *controller.Image {
+func movingImage(t *testing.T, topic map[string]string, brokers map[string]map[string]string) *controller.Image {
 	t.Helper()
 	type object = map[string]any
 	id := controller.TopicID{1}
@@ -46,6 +47,13 @@ func TestEachLimitHoldsForItsNodeAndItsReplicas(t *testing.T) {
 	tier.Medium(t)
 	type values = map[string]string
 	const unlimited = 50_000
+	const (
+		leaderRate       = "leader.replication.throttled.rate"
+		leaderReplicas   = "leader.replication.throttled.replicas"
+		followerRate     = "follower.replication.throttled.rate"
+		followerReplicas = "follower.replication.throttled.replicas"
+		reassignmentRate = "reassignment.throttled.rate"
+	)
 	for name, c := range map[string]struct {
 		topic   values
 		brokers map[string]values
@@ -61,10 +69,10 @@ func TestEachLimitHoldsForItsNodeAndItsReplicas(t *testing.T) {
 		"all reassignments":       {nil, map[string]values{"": {reassignmentRate: "1000"}}, [2]int{500, 500}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			image := imageWith(t, c.topic, c.brokers)
+			image := movingImage(t, c.topic, c.brokers)
 			for index, want := range c.want {
 				synctest.Test(t, func(t *testing.T) {
-					throttle := New(Env{
+					limiter := throttle.New(throttle.Env{
 						Node: int32(index + 1), Image: func() *controller.Image { return image },
 						Leadership: func(id partition.ID) (int32, int32, []int32, bool) {
 							return id.Index + 1, 0, []int32{id.Index + 1}, true
@@ -75,8 +83,8 @@ func TestEachLimitHoldsForItsNodeAndItsReplicas(t *testing.T) {
 					for range 5 * seconds { // heartbeats
 						time.Sleep(200 * time.Millisecond)
 						for range unlimited / message / 5 {
-							if _, allowed := throttle.Allows(id, 3, 0); allowed {
-								throttle.Sent(id, 3, message)
+							if _, allowed := limiter.Allows(id, 3, 0); allowed {
+								limiter.Sent(id, 3, message)
 								sent += message
 							}
 						}
@@ -84,7 +92,7 @@ func TestEachLimitHoldsForItsNodeAndItsReplicas(t *testing.T) {
 					if rate := sent / seconds; rate > want || rate < want*99/100 {
 						t.Errorf("node %d sent %d bytes a second, want %d", index+1, rate, want)
 					}
-					if counted := throttle.SentBytes()[3]; (want == unlimited) != (counted != int64(sent)) {
+					if counted := limiter.SentBytes()[3]; (want == unlimited) != (counted != int64(sent)) {
 						t.Errorf("node %d sent %d bytes, and counts %d as throttled", index+1, sent, counted)
 					}
 				})

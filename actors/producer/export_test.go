@@ -6,7 +6,7 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/serial"
 )
 
-// Producer orders and appends batches as the actor does, for programs without an
+// Producer orders and appends batches as the actor does, for tests without an
 // actor system. It is safe for concurrent use.
 type Producer struct {
 	queue serial.Queue
