@@ -38,7 +38,7 @@ func TestNoRepeatedFlagDropsAListSilently(t *testing.T) {
 				}
 				kept := strings.Contains(f.Value.String(), "a=1") && strings.Contains(f.Value.String(), "b=2")
 				if err != nil || !kept && !strings.Contains(notes.String(), "only the last --"+f.Name) {
-					t.Errorf("%s with --%s twice: got %q, %v and no warning; add it to flag_lists.go", c.CommandPath(), f.Name, f.Value, err)
+					t.Errorf("%s with --%s twice: got %q, %v and no warning; add it to flags.go", c.CommandPath(), f.Name, f.Value, err)
 				}
 			}
 		})

@@ -1,10 +1,17 @@
 package config
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
+	"unicode"
+
+	"github.com/sluicehq/sluice/runtime/internal/security/acl"
+	"github.com/sluicehq/sluice/runtime/internal/security/sasl"
 )
 
 // HTTPAccess says who may use the admin API over TCP. See docs/secure/admin-access.md.
@@ -76,3 +83,87 @@ func auditLogSize(n *Node, v string) error {
 
 // AuditPath is where a node with the data directory dir keeps its audit log by default.
 func AuditPath(dir string) string { return filepath.Join(dir, "audit", "audit.log") }
+
+// enableACLs sets authorizer.class.name. It never turns off what that config turns on.
+func enableACLs(n *Node, v string) error {
+	var on bool
+	if err := truth(func(*Node) *bool { return &on })(n, v); err != nil || !on {
+		return err
+	}
+	if n.Kafka.Configs["authorizer.class.name"] == "" {
+		n.Kafka.set("authorizer.class.name", acl.StandardAuthorizer)
+	}
+	return nil
+}
+
+func superUsers(n *Node, v string) error {
+	var list []string
+	if err := principals(func(*Node) *[]string { return &list })(n, v); err != nil || len(list) == 0 {
+		return err
+	}
+	n.Kafka.set("super.users", strings.Join(list, ";"))
+	return nil
+}
+
+// set gives a broker config a value.
+func (k *Kafka) set(name, value string) {
+	if k.Configs == nil {
+		k.Configs = map[string]string{}
+	}
+	k.Configs[name] = value
+}
+
+const mechanismsKey = "sasl.enabled.mechanisms"
+
+// saslMechanisms fills in sasl.enabled.mechanisms. It runs after kafka and broker-configs.
+func saslMechanisms(n *Node, v string) error {
+	if v == "" {
+		return nil
+	}
+	names, err := sasl.ParseMechanisms(v)
+	if err != nil {
+		return err
+	}
+	if listeners, err := n.Kafka.Listeners(); err == nil && !slices.ContainsFunc(listeners, func(l Listener) bool { return l.Protocol.SASL() }) {
+		return errors.New("no listener uses SASL; add one, as in --kafka SASL_SSL://HOST:PORT or SASL_PLAINTEXT://HOST:PORT")
+	}
+	n.Kafka.set(mechanismsKey, strings.Join(names, ","))
+	return nil
+}
+
+// InitialUser is a user for the file of the setting initial-users.
+type InitialUser struct {
+	Name, Password string
+	Mechanisms     []string // nil: SCRAM-SHA-256 and SCRAM-SHA-512
+	Iterations     int32    // 0: 4096
+	// SaltSeed, if set, decides the salts, so that each node of a cluster can write the same file.
+	SaltSeed string
+}
+
+// AddInitialUser appends a user's SCRAM verifiers, not its password, to the file at path.
+// It creates the file with mode 0600, and refuses a name that the file has.
+func AddInitialUser(path string, u InitialUser) error {
+	var kinds []sasl.SCRAM
+	for _, name := range u.Mechanisms {
+		if _, ok := sasl.FindSCRAM(name); !ok {
+			return fmt.Errorf("%q is not SCRAM-SHA-256 or SCRAM-SHA-512", name)
+		}
+	}
+	for _, kind := range sasl.SCRAMs {
+		if len(u.Mechanisms) == 0 || slices.Contains(u.Mechanisms, kind.Name) {
+			kinds = append(kinds, kind)
+		}
+	}
+	return sasl.AddInitialUser(path, u.Name, u.Password, kinds, cmp.Or(u.Iterations, sasl.MinIterations), u.SaltSeed)
+}
+
+func httpHosts(n *Node, v string) error {
+	n.HTTPHosts = nil
+	for _, name := range strings.FieldsFunc(v, func(r rune) bool { return r == ',' || unicode.IsSpace(r) }) {
+		if strings.ContainsAny(name, ":/*") {
+			return fmt.Errorf("%q is not a host name: give names without scheme, port or wildcard, such as sluice.example.com", name)
+		}
+		n.HTTPHosts = append(n.HTTPHosts, strings.TrimSuffix(name, "."))
+	}
+	return nil
+}

@@ -372,3 +372,11 @@ func level(n *Node, v string) error {
 	}
 	return fmt.Errorf("%q is not a log level: debug, info, warn, error", v)
 }
+
+func partitionMetrics(n *Node, text string) error {
+	if text != "auto" && text != "on" && text != "off" {
+		return fmt.Errorf("%q is not auto, on or off", text)
+	}
+	n.PartitionMetrics = text
+	return nil
+}

@@ -1,8 +1,14 @@
+// Package deploy is the deployment reconciler: it makes a node run the topologies that
+// its files and its cluster define, and follows their changes.
 package deploy
 
 import (
 	"cmp"
+	"context"
+	"crypto/sha256"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"os"
 	"strings"
 	"unicode/utf8"
@@ -10,6 +16,7 @@ import (
 	"golang.org/x/text/encoding/charmap"
 
 	"github.com/sluicehq/sluice/internal/text/textfile"
+	"github.com/sluicehq/sluice/runtime/internal/security/audit"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/flume"
 	"github.com/sluicehq/sluice/topologies/load"
@@ -106,3 +113,50 @@ func (d Definition) Inputs(allowExec bool) ([]flume.File, flume.Options) {
 	}
 	return files, o
 }
+
+// Digest is the SHA-256 of the definition's files, one after the other, as "sha256:HEX".
+func (d Definition) Digest() string {
+	h := sha256.New()
+	for _, f := range d.Files {
+		h.Write([]byte(f.Text))
+	}
+	return fmt.Sprintf("sha256:%x", h.Sum(nil))
+}
+
+// AuditTo has every configuration that the node loads recorded. Call it before Deploy.
+func (d *Deployments) AuditTo(log *audit.Log) { d.audit = log }
+
+// recordLoad leaves out why a load failed: the node's log has that.
+func (d *Deployments) recordLoad(def Definition, from string, err error) {
+	d.audit.Record(audit.Event{Type: audit.Change, OK: err == nil, Request: "load", Resource: "Topology:" + def.Name, Detail: def.Digest() + " " + from})
+}
+
+// Node runs topologies. runtime/node implements it.
+type Node interface {
+	// Deploy makes t the running topology of its name: all of it or nothing,
+	// touching only what differs.
+	Deploy(ctx context.Context, t *topologies.Topology) (topologies.Plan, error)
+	// Plan says what Deploy would do, or why it would not.
+	Plan(t *topologies.Topology) (topologies.Plan, error)
+	// Undeploy stops and forgets the topology called name.
+	Undeploy(ctx context.Context, name string) error
+	// Registry stores what is deployed over the API; nil on a node without a broker.
+	Registry() Registry
+}
+
+// FullRegistry is a Registry with all the optional methods that Deployments use.
+type FullRegistry interface {
+	Registry
+	versionedRegistry
+	supervisor
+	identifier
+	undoer
+}
+
+// Errors that callers tell apart.
+var (
+	ErrNotFound = errors.New("not found")
+	// ErrBadConfig is a definition that cannot run; nothing was changed.
+	ErrBadConfig = errors.New("bad configuration")
+	ErrDraining  = errors.New("the node is stopping")
+)

@@ -3,10 +3,12 @@ package deploy
 import (
 	"encoding/json"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/javaclass"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -131,4 +133,17 @@ func customKinds(t *topologies.Topology) []string {
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
+}
+
+// EncryptWith has the definitions in the folder encrypted with c, since they may hold
+// secrets. Call it before anything is deployed or restored.
+func (d *Deployments) EncryptWith(c *encryption.Cipher) { d.cipher = c }
+
+// readStored reads a file that keep has written.
+func (d *Deployments) readStored(path string) ([]byte, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	return d.cipher.OpenLine(text)
 }

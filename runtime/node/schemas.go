@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/internal/schema"
@@ -95,4 +98,18 @@ func schemaProblem(err error) error {
 		return err
 	}
 	return fmt.Errorf("%w: %w", admin.ErrBadConfig, err)
+}
+
+// registryBuckets is enough for any number of actors, since each bucket is 32 maps with a lock each.
+const registryBuckets = 32
+
+// shrinkRegistry cuts the process registry of a new system from 1,024 buckets, which take 3 MiB of
+// the heap while empty. Nothing else may use the system yet.
+func shrinkRegistry(system *actor.ActorSystem) {
+	registry := system.ProcessRegistry.LocalPIDs
+	dropped := registry.LocalPIDs[registryBuckets:]
+	registry.LocalPIDs = slices.Clone(registry.LocalPIDs[:registryBuckets])
+	for _, bucket := range dropped {
+		bucket.IterCb(func(id string, process any) { registry.GetBucket(id).Set(id, process) })
+	}
 }

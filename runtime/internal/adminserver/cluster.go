@@ -1,15 +1,20 @@
 package adminserver
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
+	"slices"
+	"time"
 
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/internal/cluster/ownership"
+	"github.com/sluicehq/sluice/internal/kafka/brokerid"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
@@ -109,4 +114,129 @@ func (s *Server) unfence(ctx context.Context, q admin.Unfence) (admin.Generation
 	}
 	err = b.Catalog.Controller().BeginGeneration(ctx, controller.NewGeneration{Cause: lineage.Recovery, Takeover: takeover}, &admin.Fence{})
 	return b.Catalog.Controller().Image().Lineage().Current(), err
+}
+
+const (
+	// confirmTimeout is how long the other nodes have to answer, and to learn what this one knows.
+	confirmTimeout = 3 * time.Second
+	confirmRetry   = 100 * time.Millisecond
+)
+
+// unconfirmed asks every node whether it agrees that the next may stop. One node's view is not
+// enough: it misses a kill for a second, and never shows that another is starting or stopping.
+func unconfirmed(ctx context.Context, peers *peerhttp.Network, epoch int64) []string {
+	request := peerhttp.Request{Caller: peerhttp.AsNode, Path: "/api/v1/cluster"}
+	members := peers.Members()
+	for end := time.Now().Add(confirmTimeout); ; time.Sleep(confirmRetry) {
+		var list []string
+		final := false
+		for _, reply := range peerhttp.AskEach[admin.ClusterStatus](ctx, peers, members, confirmTimeout, request) {
+			if why := objection(reply, epoch); why != "" {
+				list = append(list, why)
+				final = final || reply.Err != nil || reply.Value.Stopping
+			}
+		}
+		if len(list) == 0 || final || time.Now().After(end) {
+			return list
+		}
+	}
+}
+
+// objection says why a node's answer does not let the next node stop; "" if it does.
+func objection(reply peerhttp.Reply[admin.ClusterStatus], epoch int64) string {
+	name, view := reply.Node.Name, reply.Value
+	switch {
+	case errors.Is(reply.Err, peerhttp.ErrUnreachable):
+		return fmt.Sprintf("node %s does not answer: it is down, starting or stopping", name)
+	case reply.Err != nil:
+		return fmt.Sprintf("on node %s, %v", name, reply.Err)
+	case view.NoLease && !view.Stopping:
+		return fmt.Sprintf("node %s has no answer from the controller yet", name)
+	case view.Epoch < epoch:
+		return fmt.Sprintf("node %s has not caught up with the metadata", name)
+	}
+	// Each node speaks for itself: what it has heard of the others' problems may be stale.
+	view.Nodes = slices.DeleteFunc(view.Nodes, func(n admin.ClusterNode) bool { return n.Number != reply.Node.ID })
+	if blockers := view.StopBlockers(); len(blockers) > 0 {
+		return fmt.Sprintf("%s (reported by %s)", blockers[0], name)
+	}
+	return ""
+}
+
+// showBrokerIDs returns v with broker ids in place of node numbers; see package brokerid.
+// Only a cluster that has a broker 0 pays for the copy.
+func (o *Options) showBrokerIDs(v any) any {
+	b := o.Broker()
+	if b == nil {
+		return v
+	}
+	image := b.Catalog.Controller().Image()
+	if zero, _ := image.Broker(brokerid.Zero); !zero.Zero && b.Catalog.Node() != brokerid.Zero {
+		return v
+	}
+	return brokerid.InFields(v, image.BrokerID)
+}
+
+// withBrokerIDs is showBrokerIDs for an answer, unless a node reads it for its own use.
+func withBrokerIDs(w http.ResponseWriter, v any) any {
+	if w, ok := w.(*response); ok && !w.forNode {
+		return w.server.o.showBrokerIDs(v)
+	}
+	return v
+}
+
+const (
+	quorumPath = "/api/v1/cluster/quorum"
+	// quorumTimeout is how long the leader of the metadata may take to answer.
+	quorumTimeout = 5 * time.Second
+)
+
+// Quorum is what Kafka's DescribeQuorum tells, which a node without a client listener cannot be asked.
+type Quorum struct {
+	ClusterID string `json:"clusterId"` // as Kafka clients see it
+	// Listeners is that line of the answering node's server.properties or variables.
+	Listeners     string         `json:"listeners,omitempty"`
+	Leader        int32          `json:"leader" broker:"id"`
+	LeaderEpoch   int32          `json:"leaderEpoch"`
+	HighWatermark int64          `json:"highWatermark"`
+	Members       []QuorumMember `json:"members"`
+}
+
+// QuorumMember is a replica of the metadata log. A number that is unknown is -1.
+type QuorumMember struct {
+	ID             int32 `json:"id" broker:"id"`
+	Voter          bool  `json:"voter"`
+	LogEndOffset   int64 `json:"logEndOffset"`
+	LastFetchMs    int64 `json:"lastFetchMs"`    // since the epoch
+	LastCaughtUpMs int64 `json:"lastCaughtUpMs"` // since the epoch
+}
+
+func (s *Server) clusterQuorum(w http.ResponseWriter, r *http.Request) {
+	q, err := s.quorum(r.Context())
+	conclude(w, q, err)
+}
+
+func (s *Server) quorum(ctx context.Context) (Quorum, error) {
+	cluster, err := s.o.Cluster.Cluster()
+	b := s.o.Broker()
+	if err != nil || b == nil {
+		return Quorum{}, cmp.Or(err, fmt.Errorf("%w: this node has no broker", admin.ErrNotFound))
+	}
+	ctx, cancel := context.WithTimeout(ctx, quorumTimeout)
+	defer cancel()
+	state, err := b.Leaders.Quorum(ctx)
+	if err != nil {
+		return Quorum{}, admin.NewError("the quorum has no leader that answers; start a majority of the controllers", admin.ErrStarting)
+	}
+	q := Quorum{ClusterID: cluster.ID, Leader: state.Leader, LeaderEpoch: state.Epoch, HighWatermark: state.Committed}
+	if kafkas := s.o.ServerProperties; kafkas != nil {
+		q.ClusterID = cmp.Or(kafkas.ClusterID, q.ClusterID)
+		if line := kafkas.Line("listeners"); line != nil {
+			q.Listeners = line.Shown
+		}
+	}
+	for _, m := range state.Members {
+		q.Members = append(q.Members, QuorumMember{ID: m.Node, Voter: m.Votes, LogEndOffset: m.Has, LastFetchMs: m.HeardAt, LastCaughtUpMs: m.SyncedAt})
+	}
+	return q, nil
 }

@@ -4,18 +4,24 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/sluicehq/sluice/internal/chaos"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/runtime/internal/security/httpauth"
+	"github.com/sluicehq/sluice/runtime/internal/tunnel"
+	"github.com/sluicehq/sluice/runtime/transport"
 )
 
 // ErrUnknownFault is an id that no active fault has.
@@ -227,4 +233,102 @@ func merge(parts []chaos.Active) []chaos.Active {
 	}
 	slices.SortFunc(faults, func(a, b chaos.Active) int { return cmp.Or(a.Started.Compare(b.Started), cmp.Compare(a.ID, b.ID)) })
 	return faults
+}
+
+// The paths on which a node serves the methods of its Node to the others, by POST.
+const (
+	ListPath   = "/peer/chaos/list"
+	CheckPath  = "/peer/chaos/check"
+	CopyPath   = "/peer/chaos/copy"
+	InjectPath = "/peer/chaos/inject"
+	HealPath   = "/peer/chaos/heal"
+)
+
+// callTimeout bounds the wait for another node.
+const callTimeout = 2 * time.Second
+
+var statuses = map[error]int{
+	ErrInvalid: http.StatusBadRequest, ErrNotAllowed: http.StatusForbidden, ErrNoTarget: http.StatusNotFound, ErrUnknownFault: http.StatusNotFound,
+	ErrConflict: http.StatusConflict, peerhttp.ErrUnreachable: http.StatusBadGateway,
+}
+
+// HTTPStatus returns the status for an error of this package, also one that another node answered with.
+func HTTPStatus(err error) int {
+	if remote, ok := errors.AsType[*peerhttp.StatusError](err); ok {
+		return remote.Status
+	}
+	for known, status := range statuses {
+		if errors.Is(err, known) {
+			return status
+		}
+	}
+	return http.StatusInternalServerError
+}
+
+// method is a method of Node, and the path that leads to it on other nodes.
+type method[Request, Response any] struct {
+	path  string
+	local func(Request) (Response, error)
+}
+
+// call runs m on the nodes in parallel, and returns their replies in the same order.
+func (m method[Request, Response]) call(ctx context.Context, peers *peerhttp.Network, as httpauth.Caller, nodes []peerhttp.Member, request Request) []peerhttp.Reply[Response] {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	body, _ := json.Marshal(request) // plain data
+	return task.Map(nodes, func(node peerhttp.Member) peerhttp.Reply[Response] {
+		r := peerhttp.Reply[Response]{Node: node}
+		if node.Self {
+			r.Value, r.Err = m.local(request)
+		} else {
+			r.Value, r.Err = peerhttp.Ask[Response](ctx, peers, node, peerhttp.Request{Caller: as, Method: http.MethodPost, Path: m.path, Body: body})
+		}
+		return r
+	})
+}
+
+// OutOfBandPeers returns a network for the requests of a Cluster that passes injected network
+// faults. registered lists the nodes in the cluster's metadata, including this one.
+func OutOfBandPeers(self int32, channel *transport.OutOfBand, registered func() []peerhttp.Member) *peerhttp.Network {
+	var peers *peerhttp.Network
+	streams := tunnel.New(tunnel.Options{
+		Node:   self,
+		Accept: func(int32, []byte) net.Conn { return peers.Accept() },
+		Note:   func(int32, []byte) {},
+		Send: func(to int32, s tunnel.Segment) {
+			payload, _ := s.AppendBinary(nil) // it cannot fail
+			channel.Send(to, payload)
+		},
+	})
+	peers = peerhttp.New(peerhttp.Options{
+		Members: func() []peerhttp.Member { return withHeard(registered(), channel.Peers()) },
+		Join: func(conn net.Conn, to int32) {
+			streams.Join(conn, to, func() []byte { return []byte(peerhttp.Greeting) })
+		},
+	})
+	channel.Receive(func(payload []byte) {
+		var s tunnel.Segment
+		if s.UnmarshalBinary(payload) == nil {
+			streams.Receive(s)
+		}
+	})
+	return peers
+}
+
+// withHeard counts as up only whoever is heard, so that no request waits for a node that this channel
+// does not reach.
+// It adds those that the metadata lacks: a node that restarts behind a partition has none.
+func withHeard(members []peerhttp.Member, heard []transport.Peer) []peerhttp.Member {
+	for i := range members {
+		members[i].Up = members[i].Self
+	}
+	for _, p := range heard {
+		if at := slices.IndexFunc(members, func(m peerhttp.Member) bool { return m.ID == p.Node }); at >= 0 {
+			members[at].Up = p.Up
+		} else if p.Up {
+			members = append(members, peerhttp.Member{ID: p.Node, Name: cmp.Or(p.Name, strconv.Itoa(int(p.Node))), Up: true})
+		}
+	}
+	slices.SortFunc(members, func(a, b peerhttp.Member) int { return cmp.Compare(a.ID, b.ID) })
+	return members
 }

@@ -3,9 +3,11 @@ package fleet
 import (
 	"context"
 	crand "crypto/rand"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -201,4 +203,116 @@ func assignments(rollouts []row[rollout], name string, h *storedHost) (list []As
 		}
 	}
 	return list, id
+}
+
+// edit is one atomic change of hosts and their tokens. It fails if one of them has changed since image.
+type edit struct {
+	registry *Registry
+	image    *controller.Image
+	hosts    []controller.ObjectChange
+	tokens   map[string]*storedToken // copies, by id
+}
+
+func (r *Registry) newEdit(image *controller.Image) *edit {
+	return &edit{registry: r, image: image, tokens: map[string]*storedToken{}}
+}
+
+// setHost deletes the host for nil.
+func (e *edit) setHost(old row[storedHost], h *storedHost) {
+	e.hosts = append(e.hosts, e.registry.hosts.replace(old, h))
+}
+
+// token returns a shallow copy to change, or nil if there is no such token.
+func (e *edit) token(id string) *storedToken {
+	if stored := e.registry.tokens.get(e.image, id).value; stored != nil && e.tokens[id] == nil {
+		e.tokens[id] = new(*stored)
+	}
+	return e.tokens[id]
+}
+
+// keepCounts notes the last counts of a host that is removed or replaced.
+func (e *edit) keepCounts(h *storedHost, last admin.FleetHost) {
+	if t := e.token(h.Token); t != nil {
+		t.RemovedCounts = t.RemovedCounts.with(h.Digest, last, time.Now())
+	}
+}
+
+// returnCounts undoes keepCounts for a host that joins again, and has had one of these secrets.
+func (e *edit) returnCounts(digests ...string) {
+	for _, t := range e.registry.tokens.all(e.image) {
+		if counts, found := t.value.RemovedCounts.without(digests); found {
+			e.token(t.name).RemovedCounts = counts
+		}
+	}
+}
+
+func (e *edit) commit(ctx context.Context) error {
+	changes := e.hosts
+	for id, t := range e.tokens {
+		changes = append(changes, e.registry.tokens.replace(e.registry.tokens.get(e.image, id), t))
+	}
+	return e.registry.alter(ctx, changes...)
+}
+
+// afterConflict repeats a change that conflicted with a concurrent one.
+var afterConflict = backoff.Policy{Min: 10 * time.Millisecond, Max: time.Second}.Forever().On(controller.ErrObjectChanged)
+
+// table is one kind of object in the cluster's metadata. It decodes each version once, so the
+// values are shared and must not be changed.
+type table[T any] struct {
+	kind controller.ObjectKind
+
+	mu      sync.Mutex
+	decoded map[string]row[T]
+}
+
+// row is an object. The version of a missing one is controller.ObjectAbsent, and its value nil.
+type row[T any] struct {
+	name    string
+	version int64
+	value   *T
+}
+
+func (t *table[T]) get(image *controller.Image, name string) row[T] {
+	o, ok := image.Object(t.kind, name)
+	if !ok {
+		return row[T]{name: name, version: controller.ObjectAbsent}
+	}
+	return t.decode(image, o)
+}
+
+// all returns the rows by name.
+func (t *table[T]) all(image *controller.Image) []row[T] {
+	objects := image.Objects(t.kind)
+	rows := make([]row[T], len(objects))
+	for i, o := range objects {
+		rows[i] = t.decode(image, o)
+	}
+	return rows
+}
+
+func (t *table[T]) decode(image *controller.Image, o controller.Object) row[T] {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if r := t.decoded[o.Name]; r.version == o.Version {
+		return r
+	}
+	if t.decoded == nil || len(t.decoded) > 2*len(image.Objects(t.kind)) { // forget the deleted ones
+		t.decoded = map[string]row[T]{}
+	}
+	r := row[T]{o.Name, o.Version, new(T)}
+	if err := json.Unmarshal(o.Value, r.value); err != nil {
+		panic(fmt.Errorf("%s %q: %w", t.kind, o.Name, err)) // only replace writes them
+	}
+	t.decoded[o.Name] = r
+	return r
+}
+
+// replace returns the change from old to value, which fails if old is outdated. Nil deletes.
+func (t *table[T]) replace(old row[T], value *T) controller.ObjectChange {
+	c := controller.ObjectChange{Kind: t.kind, Name: old.name, IfVersion: old.version}
+	if value != nil {
+		c.Value = encode(value)
+	}
+	return c
 }

@@ -1,3 +1,6 @@
+// Package fleet is the cluster's side of edge agents: join tokens, the port that hosts dial,
+// their reports, and staged rollouts. Package edge is the host's side, and
+// docs/internals/fleet.md describes the protocol between them.
 package fleet
 
 import (
@@ -17,6 +20,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/producer"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/admin"
@@ -263,4 +267,58 @@ func (s *Service) View(ctx context.Context, q Query) View {
 	}
 	f.sum()
 	return f
+}
+
+// View is a Fleet with what only the overview needs.
+type View struct {
+	admin.Fleet
+	// Agents are those of all hosts, summed by definition.
+	Agents []Agent `json:"-"`
+}
+
+// The values of FleetHost.Health.
+const (
+	OK      = "ok"
+	Warning = "warning"
+	Error   = "error"
+)
+
+func rank(health string) int { return slices.Index([]string{OK, Warning, Error}, health) }
+
+// The states of a rollout.
+const (
+	Running     = "running"
+	Done        = "done"
+	RollingBack = "rolling-back"
+	RolledBack  = "rolled-back"
+)
+
+// Loops are the fleet's actors on a node or a host. Stop comes after the last Start.
+type Loops []*supervise.Service
+
+// Start runs work as an actor at the top of the tree.
+func (l *Loops) Start(tree *supervise.Tree, name string, work func(*supervise.Run)) error {
+	loop := supervise.NewService(name, work)
+	*l = append(*l, loop)
+	return loop.Start(tree, nil)
+}
+
+// Stop cancels all loops before it waits for any: one may be waiting for another.
+func (l *Loops) Stop() {
+	for _, loop := range *l {
+		loop.Cancel()
+	}
+	for _, loop := range *l {
+		loop.Stop()
+	}
+}
+
+// Every returns work that calls pass after each interval. Only Stop cancels a pass, and a kill
+// does not: the pass may be changing a deployment.
+func Every(interval time.Duration, pass func(context.Context)) func(*supervise.Run) {
+	return func(run *supervise.Run) {
+		for backoff.Sleep(run.Ctx, interval) && run.Proceed() {
+			pass(run.Lifetime)
+		}
+	}
 }

@@ -119,3 +119,79 @@ func until(parent context.Context, deadline time.Time) context.Context {
 	context.AfterFunc(parent, cancel)
 	return ctx
 }
+
+type exitKey struct{}
+
+// BeforeExit marks the context of a stop after which the process exits. The exit ends what is
+// left running, as a kill would, so such a stop need not keep clients waiting for that.
+func BeforeExit(ctx context.Context) context.Context { return context.WithValue(ctx, exitKey{}, true) }
+
+// Exits reports whether ctx is from BeforeExit. If not, the program may go on to delete the data
+// directory or to open it again, and nothing should write there after the stop.
+func Exits(ctx context.Context) bool { return ctx.Value(exitKey{}) != nil }
+
+const (
+	// MinBudget is what a stop may take however near its deadline is. Only the sinks get less.
+	MinBudget = 2 * time.Second
+	// maxShare bounds what is kept for each of the last steps, so that a long budget goes to the sinks.
+	maxShare = 1500 * time.Millisecond
+	// The bounds of schedule.tierTimeout.
+	minTierTimeout, maxTierTimeout = 500 * time.Millisecond, 15 * time.Second
+)
+
+// schedule has the deadlines of a stop's steps, in their order. A step that ends early leaves its
+// time to the next. All are zero for a stop without a deadline.
+type schedule struct {
+	firstUpload, deployment, sinks, serving, clients, lastUpload, services time.Time
+	// tierTimeout is how long the tier's store may be silent before the stop goes on without it.
+	tierTimeout time.Duration
+}
+
+func newSchedule(ctx context.Context, hasTier bool) schedule {
+	deadline, bounded := ctx.Deadline()
+	if !bounded {
+		return schedule{tierTimeout: maxTierTimeout}
+	}
+	now := time.Now()
+	asked := max(deadline.Sub(now), 0)
+	budget := max(asked, MinBudget)
+	share := min(budget/10, maxShare)
+
+	s := schedule{tierTimeout: min(max(budget/6, minTierTimeout), maxTierTimeout)}
+	s.services = now.Add(budget - share/2) // the rest is for closing the store
+	s.lastUpload = s.services.Add(-share / 4)
+	s.clients = s.lastUpload
+	if hasTier {
+		s.lastUpload = s.services.Add(-share)
+		s.clients = s.lastUpload.Add(-2 * share)
+	}
+	s.serving = s.clients.Add(-share / 2)
+	s.sinks = now.Add(min(asked, s.serving.Sub(now)-share))
+	s.firstUpload = now.Add(asked / 3)
+	s.deployment = now.Add(min(asked/2, s.sinks.Sub(now)*2/3)) // it may be emptying a memory channel
+	return s
+}
+
+// Step is a part of a stop that may hang or panic without keeping the store from being closed.
+type Step struct {
+	log  *slog.Logger
+	name string
+	done chan struct{}
+}
+
+// Start runs work in a goroutine.
+func Start(log *slog.Logger, name string, work func()) Step {
+	s := Step{log, name, make(chan struct{})}
+	task.Go(task.Logged(log, "shutdown"), func() {
+		defer close(s.done)
+		work()
+	})
+	return s
+}
+
+// Wait returns when the step is done, or with a warning when ctx ends.
+func (s Step) Wait(ctx context.Context) {
+	if task.Wait(ctx, s.done) != nil && !task.Closed(s.done) {
+		s.log.Warn("a step of the stop has not finished in time; stopping without it", "step", s.name)
+	}
+}

@@ -2,6 +2,7 @@
 package avroclient
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -22,6 +23,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/builtin"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/encoding/magic"
 	"github.com/sluicehq/sluice/internal/filelease"
 	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -291,4 +293,42 @@ func (c *avroClient) deliver(ctx context.Context, batch *record.Slab) error {
 		c.now = (c.now + 1) % len(c.agents)
 	}
 	return errors.Join(errs...)
+}
+
+// unpack returns the lines of f, decompressed if need be. It refuses an archive, and a damaged
+// file before any of it is sent.
+func unpack(f *os.File) (io.ReadCloser, error) {
+	info, err := f.Stat()
+	if err != nil || !info.Mode().IsRegular() { // a pipe's lines must not wait for a head
+		return io.NopCloser(f), err
+	}
+	raw := func() io.Reader { return bufio.NewReader(io.NewSectionReader(f, 0, info.Size())) }
+	head, err := headOf(raw())
+	if err != nil {
+		return nil, err
+	}
+	codec := magic.Codec(head)
+	if codec == nil {
+		return io.NopCloser(f), magic.CheckUnpacked(head)
+	}
+	trial, err := codec(raw())
+	if err != nil {
+		return nil, fmt.Errorf("decompress: %w", err)
+	}
+	defer func() { _ = trial.Close() }()
+	if head, err = headOf(trial); err == nil {
+		_, err = io.Copy(io.Discard, trial)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("decompress: %w", err)
+	}
+	if err := magic.CheckUnpacked(head); err != nil {
+		return nil, err
+	}
+	return codec(raw())
+}
+
+func headOf(r io.Reader) (string, error) {
+	head, err := io.ReadAll(io.LimitReader(r, magic.HeadBytes))
+	return string(head), err
 }

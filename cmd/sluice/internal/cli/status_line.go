@@ -82,3 +82,53 @@ func (p *StatusLine) Close() {
 	p.print("")
 	p.out = io.Discard
 }
+
+// ByteProgress shows how far a long copy is: on a terminal as one line that is redrawn,
+// elsewhere as a line at the start and then one every few seconds, for logs.
+type ByteProgress struct {
+	w            io.Writer
+	doing        string
+	terminal     bool
+	began, shown time.Time
+}
+
+func NewByteProgress(w io.Writer, doing string) *ByteProgress {
+	return &ByteProgress{w: w, doing: doing, terminal: terminal.IsTerminal(w), began: time.Now()}
+}
+
+func (p *ByteProgress) Update(done, total int64) {
+	every, format := 5*time.Second, "%s\n"
+	if p.terminal {
+		every, format = 250*time.Millisecond, "\r\x1b[K%s"
+	}
+	now := time.Now()
+	if now.Sub(p.shown) < every {
+		return
+	}
+	line := fmt.Sprintf("%s: %s", p.doing, BinarySize(done))
+	if done < total { // total is an estimate, and may have been passed
+		line += fmt.Sprintf(" of about %s (%d%%)", BinarySize(total), done*100/total)
+	}
+	if !p.shown.IsZero() && done > 0 {
+		rate := float64(done) / now.Sub(p.began).Seconds()
+		left := time.Duration(float64(total-done) / rate * float64(time.Second))
+		line += fmt.Sprintf(", %s/s, %s left", BinarySize(int64(rate)), left.Round(time.Second))
+	}
+	p.shown = now
+	_, _ = fmt.Fprintf(p.w, format, line)
+}
+
+func (p *ByteProgress) End() {
+	if p.terminal && !p.shown.IsZero() {
+		_, _ = fmt.Fprint(p.w, "\r\x1b[K")
+	}
+}
+
+// BinarySize formats a number of bytes for people: "1.5 GiB".
+func BinarySize(bytes int64) string {
+	size, unit := float64(bytes)/1024, 0
+	for ; size >= 1024 && unit < 3; unit++ {
+		size /= 1024
+	}
+	return fmt.Sprintf("%.1f %ciB", size, "KMGT"[unit])
+}

@@ -3,8 +3,10 @@ package cluster
 
 import (
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
 	"github.com/sluicehq/sluice/internal/text/plural"
+	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -194,4 +197,57 @@ func Add(cmd *cobra.Command, c *admin.Client, node string, f BalanceFlags) error
 		return err
 	}
 	return Balance(cmd, c, f, fmt.Sprintf("node %s has joined", node))
+}
+
+// clusterStatusTimeout bounds one request for the cluster's status. A frozen node
+// accepts the connection and never answers.
+const clusterStatusTimeout = 15 * time.Second
+
+func Status(ctx context.Context, c *admin.Client) (admin.ClusterStatus, error) {
+	return statusFrom(ctx, c.Cluster)
+}
+
+func statusFrom(ctx context.Context, ask func(context.Context) (admin.ClusterStatus, error)) (admin.ClusterStatus, error) {
+	limited, cancel := context.WithTimeout(ctx, clusterStatusTimeout)
+	defer cancel()
+	s, err := ask(limited)
+	if err != nil && limited.Err() != nil && ctx.Err() == nil {
+		err = &cli.ExitError{Code: cli.ExitUnreachable, Err: fmt.Errorf("the node has not answered within %s; try another node with --server", clusterStatusTimeout)}
+	}
+	return s, err
+}
+
+// WriteInventory prints the lineage, the fence, and for each kind a count and a digest of its items.
+func WriteInventory(w io.Writer, inventory admin.Inventory) error {
+	for _, g := range inventory.Lineage {
+		cli.Say(w, "%v: %s", g, g.ID)
+	}
+	if f := inventory.Fence; f.Set() {
+		cli.Say(w, "fenced (%s): %s", f.Kind, f.Why)
+	}
+	digests := map[string][]string{}
+	for _, item := range inventory.Items {
+		digests[item.Kind] = append(digests[item.Kind], item.Digest)
+	}
+	var rows [][]string
+	for _, kind := range slices.Sorted(maps.Keys(digests)) {
+		sum := sha256.Sum256(fmt.Append(nil, digests[kind]))
+		rows = append(rows, []string{kind, fmt.Sprint(len(digests[kind])), fmt.Sprintf("%.8x", sum)})
+	}
+	return cli.Table(w, "KIND ITEMS DIGEST", rows)
+}
+
+// WriteFaults lists the cluster's injected faults, which may explain its state. It is
+// silent about a node that does not answer.
+func WriteFaults(ctx context.Context, w io.Writer, c *admin.Client) {
+	ctx, cancel := context.WithTimeout(ctx, clusterStatusTimeout)
+	defer cancel()
+	status, err := c.Faults(ctx)
+	if err != nil || len(status.Faults) == 0 {
+		return
+	}
+	_, _ = fmt.Fprintln(w, "\ninjected faults, which sluice chaos heal ends:")
+	for _, a := range status.Faults {
+		_, _ = fmt.Fprintf(w, "  %s (%v left)\n", terminal.Escape(a.Summary), a.Left().Round(time.Second))
+	}
 }

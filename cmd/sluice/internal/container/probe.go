@@ -1,3 +1,5 @@
+// Package container is what the image's default command and health check do
+// differently from a node on a host.
 package container
 
 import (
@@ -9,7 +11,10 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -141,3 +146,63 @@ func helloTLS(conn net.Conn) error {
 type writeOnly struct{ net.Conn }
 
 func (writeOnly) Read([]byte) (int, error) { return 0, io.EOF }
+
+// FindNode returns the data directory of the node that runs in this container. A health
+// check sees neither the node's flags nor the variables of its start script, so this
+// looks for the open lock file of a store, under proc.
+func FindNode(proc string) (string, error) {
+	descriptors, err := filepath.Glob(filepath.Join(proc, "[0-9]*", "fd", "*"))
+	if err != nil {
+		return "", err
+	}
+	var dirs []string
+	for _, descriptor := range descriptors {
+		file, _ := os.Readlink(descriptor) // it may have been closed since
+		dir := filepath.Dir(file)
+		if filepath.Base(file) != "lock" || slices.Contains(dirs, dir) {
+			continue
+		}
+		if _, err := os.Stat(filepath.Join(dir, admin.SocketName)); err == nil {
+			dirs = append(dirs, dir)
+		}
+	}
+	switch len(dirs) {
+	case 0:
+		return "", errors.New("no node of this user runs in this container yet; check its log, or name it with --server")
+	case 1:
+		return dirs[0], nil
+	}
+	return "", fmt.Errorf("several nodes run here; name one with --server: %s", strings.Join(dirs, ", "))
+}
+
+// Warning is for a node whose listener OpenListener has opened.
+const Warning = "--container: whoever reaches port 9092 may read and write every topic; publish it on loopback only (-p 127.0.0.1:9092:9092), or see sluice security init"
+
+// OpenListener moves the default Kafka listener from loopback, which a published port
+// does not reach, to all interfaces, and reports whether it did. It leaves a node alone
+// that has listeners, a cluster or any security configured: its owner has other plans.
+func OpenListener(n *config.Node, origins []config.Origin) bool {
+	origin := func(name string) *config.Origin {
+		return &origins[slices.IndexFunc(origins, func(o config.Origin) bool { return o.Name == name })]
+	}
+	if origin("kafka").From != "default" || n.ServerProperties != nil || n.Cluster.Listen != "" || n.Cluster.URL != "" || secured(n) {
+		return false
+	}
+	n.Kafka.Listen, n.Kafka.AllowPublic = "0.0.0.0:9092", true
+	*origin("kafka") = config.Origin{Name: "kafka", Value: n.Kafka.Listen, From: "--container"}
+	if n.Kafka.Advertise == "" {
+		n.Kafka.Advertise = "localhost:9092" // the container's own name means nothing on the host
+		*origin("kafka-advertise") = config.Origin{Name: "kafka-advertise", Value: n.Kafka.Advertise, From: "--container"}
+	}
+	return true
+}
+
+func secured(n *config.Node) bool {
+	for key, value := range n.Kafka.Configs {
+		family, _, _ := strings.Cut(key, ".")
+		if value != "" && slices.Contains([]string{"ssl", "sasl", "listener", "authorizer", "super"}, family) {
+			return true
+		}
+	}
+	return n.InitialUsers != ""
+}

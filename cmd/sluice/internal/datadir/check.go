@@ -5,13 +5,21 @@ package datadir
 import (
 	"fmt"
 	"io"
+	"os"
+	"runtime/debug"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/internal/cluster/metacopy"
+	"github.com/sluicehq/sluice/internal/text/plural"
+	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/deadletter"
+	"github.com/sluicehq/sluice/runtime/config"
 )
 
 const (
@@ -124,4 +132,115 @@ func WriteReport(w io.Writer, form, dir string, r persistence.Report, names topi
 		_, _ = fmt.Fprintf(w, "%s: intact, up to transaction %d\n", dir, r.Sequence)
 	}
 	return nil
+}
+
+// quietFor is how long a check or a repair runs before it shows progress.
+const quietFor = 2 * time.Second
+
+// prepareScan fits the Go runtime to the cgroup's memory, as a node does, and has o show progress
+// on w until end is called.
+func prepareScan(w io.Writer, o *persistence.Options) (end func()) {
+	if limit := (config.Memory{}).WithDefaults().Limit; limit > 0 && os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(limit / 4 * 3)
+	}
+	began, line := time.Now(), cli.NewByteProgress(w, "")
+	o.Progress = func(step string, done, total int64) {
+		if done == 0 {
+			line.End()
+			line = cli.NewByteProgress(w, step)
+		}
+		if time.Since(began) >= quietFor {
+			line.Update(done, total)
+		}
+	}
+	return func() { line.End() }
+}
+
+// Repair reports the damage in dir and, if accept, rebuilds the store from what is left.
+func Repair(cmd *cobra.Command, form, dir string, accept, truncate bool, lostDisks []string) error {
+	o, err := storeOptions(cmd, dir)
+	if err != nil {
+		return err
+	}
+	o.KeepReplicated, o.LostDisks = !truncate, lostDisks
+	end := prepareScan(cmd.ErrOrStderr(), &o)
+	names := collectTopicNames(dir, &o)
+	r, err := persistence.Repair(dir, accept, o)
+	end()
+	if err != nil {
+		err = namedError{err, names}
+	}
+	if err != nil && len(r.Doubts) == 0 {
+		return err
+	}
+	if err := WriteReport(cmd.OutOrStdout(), form, dir, r, names); err != nil {
+		return err
+	}
+	for _, disk := range r.LostDisks {
+		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "removed the disk %s: take it out of --disk or log.dirs, or mount an empty one there\n", disk)
+	}
+	switch {
+	case err != nil && !accept:
+		adviseMounting(cmd.ErrOrStderr(), r)
+		_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "nothing was changed; run again with --accept-loss to discard the possibly lost records")
+		return &cli.ExitError{Code: cli.ExitDisk, Err: nil}
+	case err != nil:
+		return err
+	case len(r.Doubts) == 0:
+		_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "nothing to repair")
+	case r.Kept == "":
+		_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "repaired")
+	default:
+		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "repaired; the replaced files are in %s\n", r.Kept)
+	}
+	return nil
+}
+
+type queueJSON struct {
+	Name    string `json:"name"`
+	Letters int    `json:"letters"`
+	Damaged int    `json:"damaged"` // further lines
+}
+
+// checkDeadLetters reads every dead letter. A damaged line is no damage of the store: a crash
+// can cut off a line, whose event then comes again.
+func checkDeadLetters(cmd *cobra.Command, dir string) ([]queueJSON, error) {
+	cipher, err := cipherOf(cmd, dir)
+	if err != nil {
+		return nil, err
+	}
+	store := deadletter.NewStore(dir, cipher)
+	agent.OpenIdentities(dir, store) // for the present names of renamed components
+	var queues []queueJSON
+	for _, name := range store.Names() {
+		snapshot, err := store.Queue(name).Snapshot()
+		if err != nil {
+			return nil, err
+		}
+		q := queueJSON{Name: name.String()}
+		err = snapshot.Scan(0, func(e deadletter.Entry) bool {
+			if e.Letter().Code == deadletter.CodeDamaged {
+				q.Damaged++
+			} else {
+				q.Letters++
+			}
+			return true
+		})
+		snapshot.Close()
+		if err != nil {
+			return nil, err
+		}
+		queues = append(queues, q)
+	}
+	return queues, nil
+}
+
+func writeDeadLetters(w io.Writer, queues []queueJSON) {
+	for _, q := range queues {
+		line := fmt.Sprintf("dead letters: %s has %s", q.Name, plural.Count(q.Letters, "letter"))
+		if q.Damaged > 0 {
+			line += fmt.Sprintf(" and %s; see sluice dlq list %s --code %s", plural.Count(q.Damaged, "damaged line"), q.Name, deadletter.CodeDamaged)
+		}
+		_, _ = fmt.Fprintln(w, terminal.Escape(line))
+	}
 }

@@ -16,11 +16,14 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 const (
@@ -147,4 +150,110 @@ func (a *API) doOnce(ctx context.Context, method, path string, body []byte, into
 	var refusal struct{ Message string }
 	_ = decoder.Decode(&refusal) // the status says enough without it
 	return fmt.Errorf("%s: %s", response.Status, refusal.Message)
+}
+
+// The annotations of the chart's StatefulSet.
+const (
+	replicasAnnotation = "sluice/replicas"
+	siblingAnnotation  = "sluice/sibling"    // set by the operator: a cluster that the release may add
+	drainedAnnotation  = "sluice/drained-to" // REPLICAS@GENERATION
+)
+
+// The types of this file have those fields of Kubernetes' objects that the commands read.
+
+type metadata struct {
+	Name, UID, ResourceVersion string
+	Labels, Annotations        map[string]string
+	Generation                 int64
+	CreationTimestamp          time.Time
+	DeletionTimestamp          *time.Time
+}
+
+type statefulSet struct {
+	Metadata metadata
+	Spec     struct {
+		Replicas, MinReadySeconds int32
+		Selector                  struct{ MatchLabels map[string]string }
+		UpdateStrategy            struct{ Type string }
+	}
+	Status struct {
+		ObservedGeneration             int64
+		UpdatedReplicas, ReadyReplicas int32
+		UpdateRevision                 string
+	}
+}
+
+// size is how many nodes a StatefulSet's cluster has. The chart's annotation still counts
+// those that kubectl scale has stopped.
+func (s statefulSet) size() int32 {
+	released, _ := strconv.ParseInt(s.Metadata.Annotations[replicasAnnotation], 10, 32)
+	return max(s.Spec.Replicas, int32(released))
+}
+
+// observed reports whether the status is that of the current spec.
+func (s statefulSet) observed() bool { return s.Status.ObservedGeneration >= s.Metadata.Generation }
+
+type podObject struct {
+	Metadata metadata
+	Status   struct {
+		PodIP      string
+		Conditions []struct {
+			Type, Status       string
+			LastTransitionTime time.Time
+		}
+		ContainerStatuses []struct {
+			Name  string
+			State struct{ Running *struct{} }
+		}
+	}
+}
+
+// readiness reports whether the pod is ready, and since when that is so.
+func (p podObject) readiness() (ready bool, since time.Time) {
+	for _, condition := range p.Status.Conditions {
+		if condition.Type == "Ready" {
+			return condition.Status == "True", condition.LastTransitionTime
+		}
+	}
+	return false, p.Metadata.CreationTimestamp
+}
+
+// running reports whether the node's container runs. Injected sidecars do not count.
+func (p podObject) running() bool {
+	for _, container := range p.Status.ContainerStatuses {
+		if container.Name == "sluice" {
+			return container.State.Running != nil
+		}
+	}
+	return false
+}
+
+// KeepToken keeps a valid join token for hosts of this role in the Secret name.
+func KeepToken(ctx context.Context, a *API, c *admin.Client, name, role string) error {
+	path := a.path("secrets/" + name)
+	var secret struct{ Data map[string][]byte }
+	if err := a.get(ctx, path, &secret); err != nil {
+		return err
+	}
+	tokens, err := c.JoinTokens(ctx)
+	if err != nil {
+		return err
+	}
+	wanted := admin.JoinTokenRequest{TTL: "0", Ephemeral: true, Labels: map[string]string{"role": role}, Principal: "User:" + role}
+	for _, t := range tokens {
+		switch {
+		case t.State != "valid" || !reflect.DeepEqual(t.JoinTokenRequest, wanted):
+		case bytes.Contains(secret.Data["token"], []byte(t.ID)):
+			return nil
+		default:
+			if err := c.ExpireJoinToken(ctx, t.ID); err != nil {
+				return err
+			}
+		}
+	}
+	token, err := c.CreateJoinToken(ctx, wanted)
+	if err == nil {
+		err = a.do(ctx, http.MethodPatch, path, fmt.Appendf(nil, `{"stringData": {"token": %q}}`, token.Token), nil)
+	}
+	return err
 }

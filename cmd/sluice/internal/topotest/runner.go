@@ -12,13 +12,16 @@ import (
 	"io"
 	"math/rand/v2"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/harness"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/report"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/standin"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/testfile"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // Runner runs test files, one test at a time, each on nodes of its own.
@@ -196,4 +199,70 @@ func redact(t *report.Test) {
 		f := &t.Failures[i]
 		f.Message, f.Why = topologies.Redact(f.Message), topologies.Redact(f.Why)
 	}
+}
+
+const (
+	// settleShort is how long nothing must move once the counters and the stand-ins agree.
+	settleShort = 2 * harness.PollInterval
+	// settleLong is how long where only the quiet tells that nothing more will come.
+	settleLong = 2 * time.Second
+)
+
+// settle waits until what was sent without faults has passed through. A source may count fewer
+// events than it was sent; then arrived must say that all that is expected is there.
+func settle(ctx context.Context, h *harness.Harness, timeout time.Duration, sent map[*standin.Source]int64, arrived func() bool) (*harness.State, bool, error) {
+	var failure error
+	state, done, err := h.Wait(ctx, timeout, func(s *harness.State) (settled bool) {
+		if s.Quiet < settleShort {
+			return false
+		}
+		if settled, failure = h.Settled(ctx, s, sent); settled || failure != nil {
+			return true
+		}
+		for source := range sent {
+			if s.Taken(source) == 0 {
+				return false
+			}
+		}
+		return s.Quiet >= settleLong && s.Empty() && arrived()
+	})
+	return state, done, cmp.Or(err, failure)
+}
+
+// describeWait says what a topology that has not settled is waiting for.
+func describeWait(ctx context.Context, h *harness.Harness, s *harness.State, sent map[*standin.Source]int64) string {
+	if !s.Empty() {
+		return s.Describe()
+	}
+	for _, source := range h.Sources {
+		if taken := s.Taken(source); taken < sent[source] {
+			return fmt.Sprintf("source %s has read %d of %d events", source.Ref, taken, sent[source])
+		}
+	}
+	if unseen, _ := h.Unseen(ctx, s, false); unseen != "" {
+		return unseen
+	}
+	return s.Describe()
+}
+
+// vacuous finds the expectations of test that could hold by accident.
+func vacuous(file *testfile.File, test *testfile.Test) (problems harness.Problems) {
+	for _, o := range file.UnnamedTopics(test) {
+		problems = append(problems, harness.Problem{Pos: o.Pos,
+			Message: fmt.Sprintf("nothing names %s, so events: [] would hold for any spelling of it", o.At),
+			Hint:    "correct the name, or send an event whose header names this topic"})
+	}
+	isNull := func(e testfile.Endpoint) bool {
+		a, ok := file.Topology.Agent(e.Agent)
+		return ok && e.Kind == testfile.Sink && slices.ContainsFunc(a.Sinks, func(c topologies.Component) bool { return c.Name == e.Name && c.Kind.Has(kinds.Discards) })
+	}
+	for _, o := range test.Expect {
+		places := o.Places()
+		if i := slices.IndexFunc(places, isNull); i >= 0 && len(o.Events) > 0 && slices.ContainsFunc(places, func(e testfile.Endpoint) bool { return !isNull(e) }) {
+			problems = append(problems, harness.Problem{Pos: o.Pos,
+				Message: fmt.Sprintf("%s is a null sink, so the events that it takes are not delivered", places[i]),
+				Hint:    "take it out of the list; if it shares a channel with a real sink, remove it from the topology"})
+		}
+	}
+	return problems
 }

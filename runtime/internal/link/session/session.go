@@ -6,11 +6,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/cluster/inventory"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
@@ -247,4 +250,91 @@ func Deletions(objects []controller.Object) (changes []controller.ObjectChange) 
 		changes = append(changes, controller.ObjectChange{Kind: o.Kind, Name: o.Name, IfVersion: o.Version})
 	}
 	return changes
+}
+
+// A sync pass is followed by a pause of four times its length, within these bounds.
+const SyncEvery, SyncEveryMax = time.Second, 10 * time.Second
+
+// SyncLimit is how long a sync pass may take before it counts as stalled.
+const SyncLimit = 20 * time.Second
+
+// SubjectOf names a link in the health of a node.
+func SubjectOf(link string) string { return "link/" + link }
+
+// NewWork returns a loop's work on a link, for the health of the node.
+func NewWork(run *supervise.Run, what, link string) *supervise.Work {
+	w := run.Work(what + " of link " + link)
+	w.Subject = SubjectOf(link)
+	return w
+}
+
+// Lag measures in time how far a copy is behind: under a steady load it is always some offsets behind.
+type Lag struct {
+	CaughtUp time.Time // the copy has all that the source had then
+	target   Progress  // the next observation of the source to catch up with
+}
+
+// Observe takes the latest observation of the source, and the end offset of the copy.
+func (l *Lag) Observe(source Progress, end int64) {
+	for _, seen := range []Progress{l.target, source} {
+		if end >= seen.SourceEnd && seen.Seen.After(l.CaughtUp) {
+			l.CaughtUp = seen.Seen
+		}
+	}
+	if end >= l.target.SourceEnd {
+		l.target = source
+	}
+}
+
+// MayHaveMissedDeletes begins the text of a finding of the kind Unverified.
+const MayHaveMissedDeletes = "the link may have lagged by more than delete.retention.ms, and missed deletions"
+
+// findingKind is what can happen to a partition that nobody could find out again later.
+type findingKind string
+
+const (
+	Skipped    findingKind = "gap"
+	Unverified findingKind = linkmeta.Unverified
+	LeftBehind findingKind = "late"
+)
+
+func (k findingKind) Name(link string, id partition.ID) string {
+	return fmt.Sprintf("%s/%s %s", link, k, id)
+}
+
+// Record stores a finding, in place of the partition's last one of its kind.
+func (k findingKind) Record(ctx context.Context, n *Node, id partition.ID, text string) error {
+	m := n.View().Mirrors[id.Topic]
+	f := linkmeta.Finding{Topic: id.Topic, Created: m.Created, Text: fmt.Sprintf("partition %d: %s", id.Index, text), Problem: k != Skipped}
+	if o, ok := n.View().Object(linkmeta.FindingKind, k.Name(m.Link, id)); ok && k != Unverified && linkmeta.Decode[linkmeta.Finding](o) == f {
+		return nil
+	}
+	return n.Put(ctx, f.Change(k.Name(m.Link, id)))
+}
+
+// Recorded returns a link's stored findings, and apart from them those that no longer apply.
+func Recorded(v *mirror.View, link string) (found finding.Findings, obsolete []controller.Object) {
+	for _, o := range linkmeta.Owned(v.Image, linkmeta.FindingKind, link) {
+		f := linkmeta.Decode[linkmeta.Finding](o)
+		switch _, deployed := v.Deployment(f.Topology); {
+		case deployed, f.Created != v.Mirrors[f.Topic].Created:
+			obsolete = append(obsolete, o)
+		case f.Problem:
+			found.Problems = append(found.Problems, finding.Problem{Topic: f.Topic, Text: f.Text})
+		default:
+			found.Note("%s", finding.Problem{Topic: f.Topic, Text: f.Text})
+		}
+	}
+	return found, obsolete
+}
+
+// AddRecorded adds a link's stored findings, without the problems of topics that are not wanted.
+func AddRecorded(f *finding.Findings, v *mirror.View, link string, wanted func(topic string) bool) {
+	found, _ := Recorded(v, link)
+	f.Notes = append(f.Notes, found.Notes...)
+	for _, p := range found.Problems {
+		if p.Topic == "" || wanted(p.Topic) {
+			f.Problems = append(f.Problems, p)
+		}
+	}
 }

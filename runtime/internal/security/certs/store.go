@@ -2,6 +2,7 @@ package certs
 
 import (
 	"crypto/sha256"
+	"crypto/tls"
 	"crypto/x509"
 	"fmt"
 	"log/slog"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/sluicehq/sluice/internal/encoding/bounded"
 	"github.com/sluicehq/sluice/internal/period"
+	"github.com/sluicehq/sluice/internal/security/trust"
 )
 
 // fileMax bounds the file of a store.
@@ -138,4 +140,35 @@ func (c *content) expiry() time.Time {
 		return c.crls.NextUpdate()
 	}
 	return slices.MinFunc(c.certificates, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter
+}
+
+// files are the stores of an endpoint. trust is nil unless it asks peers for certificates, and
+// revoked unless it has revocation lists.
+type files struct{ keys, trust, revoked *store }
+
+func (f *files) stores() []*store {
+	return slices.DeleteFunc([]*store{f.keys, f.trust, f.revoked}, func(s *store) bool { return s == nil })
+}
+
+// openCRLs does nothing for an empty path. key is the setting that names it.
+func (f *files) openCRLs(key, path string) error {
+	if path == "" {
+		return nil
+	}
+	f.revoked = &store{source: source{key: key, paths: []string{path}}, kind: crlKind}
+	f.revoked.parse = func(text []byte) (*content, error) {
+		lists, err := trust.ParseCRLs(text)
+		if err == nil && f.trust != nil {
+			err = lists.SignedBy(f.trust.current.Load().certificates)
+		}
+		return &content{crls: lists}, err
+	}
+	return f.revoked.open()
+}
+
+func (f *files) checkRevocation(state tls.ConnectionState) error {
+	if f.revoked == nil {
+		return nil
+	}
+	return f.revoked.current.Load().crls.Check(state.VerifiedChains)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/internal/kafka/nullable"
 	"github.com/sluicehq/sluice/runtime/internal/adminserver/internal/paging"
 	"github.com/sluicehq/sluice/runtime/internal/localclient"
 	"github.com/sluicehq/sluice/runtime/internal/security"
@@ -186,4 +187,26 @@ func existing(ctx context.Context, c *kgo.Client, name string) ([]kadm.CredInfo,
 		err = localclient.Invalid("user %q has no stored credentials; create it first", name)
 	}
 	return credentials, err
+}
+
+// explain words the failure of what, for which the caller needs an ACL for operation on the
+// cluster. message is the broker's, if it sent one.
+func explain(what string, err error, message, operation string) error {
+	code, isKafka := errors.AsType[*kerr.Error](err)
+	switch {
+	case err == nil:
+		return nil
+	case !isKafka:
+		return fmt.Errorf("%s: %w", what, err)
+	case code == kerr.ClusterAuthorizationFailed:
+		return localclient.Reword(err, "%s: you need an ACL that allows %s on the cluster, or to be a super user; a role in the admin API is not enough", what, operation)
+	case code == kerr.PolicyViolation:
+		err = kerr.ClusterAuthorizationFailed // a matter of who asks, so 403
+	}
+	return localclient.Reword(err, "%s: %s", what, cmp.Or(message, code.Description))
+}
+
+// explainCode is explain for the error fields of a response.
+func explainCode(what string, code int16, message *string, operation string) error {
+	return explain(what, kerr.ErrorForCode(code), nullable.OrEmpty(message), operation)
 }

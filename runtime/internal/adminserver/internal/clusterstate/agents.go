@@ -2,6 +2,7 @@ package clusterstate
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +13,8 @@ import (
 	"github.com/sluicehq/sluice/internal/pipeline/topicpattern"
 	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/deploy"
+	"github.com/sluicehq/sluice/runtime/internal/fleet"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -206,4 +209,109 @@ func (j *join) addAgents() {
 	slices.SortFunc(j.s.Agents, func(a, b admin.AgentState) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.Node, b.Node))
 	})
+}
+
+// Component finds the instances of the component at path: all, or with local only that of the node itself.
+// An empty topology is any.
+func (c *Collector) Component(ctx context.Context, topology, path string, local bool) (view admin.ComponentView, err error) {
+	s, err := c.Snapshot(ctx)
+	if err != nil {
+		return view, err
+	}
+	for i := range s.Agents {
+		switch a := &s.Agents[i]; {
+		case topology != "" && a.Topology != topology || !strings.HasPrefix(path, "agent/"+a.Name+"/") || local && a.Node != s.Node:
+		case a.Hosts == 0:
+			addInstance(&view, a, path)
+		default:
+			var instances []fleet.Agent
+			instances, view.Unreachable = c.o.Fleet.Instances(ctx, a.Topology, a.Name)
+			for _, reported := range instances {
+				addInstance(&view, hostAgent(reported), path)
+			}
+		}
+	}
+	for _, n := range s.Nodes {
+		if !local && !n.Reporting && !slices.Contains(view.Unreachable, n.Name) {
+			view.Unreachable = append(view.Unreachable, n.Name)
+		}
+	}
+	view.Sum.ID = definitionID(topology, path)
+	slices.SortStableFunc(view.Instances, func(a, b admin.ComponentInstance) int { return cmp.Compare(b.Health.Rank(), a.Health.Rank()) })
+	return view, nil
+}
+
+func addInstance(v *admin.ComponentView, a *admin.AgentState, path string) {
+	if at := slices.IndexFunc(a.Components, func(c admin.ComponentState) bool { return c.Path == path }); at >= 0 {
+		c := &a.Components[at]
+		v.Instances = append(v.Instances, admin.ComponentInstance{ComponentState: *c, Node: a.Node, Backlog: backlog(a, c)})
+		addComponent(&v.Sum.ComponentState, c)
+		v.Sum.Backlog += backlog(a, c)
+	}
+}
+
+// backlog is the events in the channel c, or in those that c writes or reads.
+func backlog(a *admin.AgentState, c *admin.ComponentState) int64 {
+	if c.Category == Channel {
+		return c.Size
+	}
+	var events int64
+	for i := range a.Components {
+		if other := &a.Components[i]; other.Category == Channel && slices.Contains(c.Channels, other.Name) {
+			events += other.Size
+		}
+	}
+	return events
+}
+
+// edgeAgents are the deployed agents that run on hosts, by name. They tell which topologies
+// a host's problem concerns.
+type edgeAgents map[string]edgePlacement
+
+type edgePlacement struct {
+	topology string
+	selector topologies.Selector
+}
+
+func edgeAgentsOf(deployed []deploy.Deployed) edgeAgents {
+	all := edgeAgents{}
+	for _, d := range deployed {
+		for name, text := range d.Selectors {
+			selector, _ := topologies.ParseSelector(text) // it was checked when it was deployed
+			all[name] = edgePlacement{d.Name, selector}
+		}
+	}
+	return all
+}
+
+// topologiesOf names those that a host runs, or should. A name may repeat.
+func (e edgeAgents) topologiesOf(h *admin.FleetHost) (names []string) {
+	for _, t := range h.Topologies {
+		if h.Local {
+			t.Name += " (local)" // as in the overview
+		}
+		names = append(names, t.Name)
+	}
+	for _, a := range e {
+		if !h.Local && a.selector.Matches(h.Labels) {
+			names = append(names, a.topology)
+		}
+	}
+	return names
+}
+
+// concerned names the topology that path belongs to, or else all those of the host.
+func (e edgeAgents) concerned(h *admin.FleetHost, path string, all []string) []string {
+	kind, rest, _ := strings.Cut(path, "/")
+	name, _, _ := strings.Cut(rest, "/")
+	a, deployed := e[name]
+	switch {
+	case h.Local:
+		return all
+	case kind == "topology":
+		return []string{rest}
+	case kind == "agent" && deployed:
+		return []string{a.topology}
+	}
+	return all
 }

@@ -4,10 +4,15 @@
 package names
 
 import (
+	"bytes"
+	"encoding/json/jsontext"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
 )
 
 // Hidden stands for a name. No topic can have it.
@@ -97,4 +102,194 @@ func (f *Filter) hideTopic(word string) string {
 		return Hidden + index
 	}
 	return word
+}
+
+// Gatherer returns the series of all without those of hidden groups and partitions. Those of whole
+// hidden topics are summed under the topic other, so that alerts on offline partitions still fire.
+func (f *Filter) Gatherer(all prometheus.Gatherer, other string) prometheus.Gatherer {
+	if f == nil {
+		return all
+	}
+	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
+		families, err := all.Gather()
+		for _, family := range families {
+			if family.GetName() != "sluice_java_counter" { // its group is one of Flume's counters
+				family.Metric = f.series(family.Metric, other)
+			}
+		}
+		return slices.DeleteFunc(families, func(family *dto.MetricFamily) bool { return len(family.Metric) == 0 }), err
+	})
+}
+
+func (f *Filter) series(all []*dto.Metric, other string) (kept []*dto.Metric) {
+	sums := map[string]*dto.Metric{} // by labels
+	for _, m := range all {
+		topic, group := labelOf(m, "topic"), labelOf(m, "group")
+		switch {
+		case group != "" && !f.Group(group):
+		case topic == "" || topic != other && f.Topic(topic):
+			kept = append(kept, m)
+		case topic != other && (group != "" || labelOf(m, "partition") != ""): // offsets and ages have no sum
+		default:
+			key := relabel(m, other)
+			if sum := sums[key]; sum != nil {
+				add(sum, m)
+				continue
+			}
+			sums[key] = m
+			kept = append(kept, m)
+		}
+	}
+	return kept
+}
+
+func labelOf(m *dto.Metric, name string) string {
+	for _, label := range m.Label {
+		if label.GetName() == name {
+			return label.GetValue()
+		}
+	}
+	return ""
+}
+
+// relabel gives m another topic, and returns the values of its labels.
+func relabel(m *dto.Metric, topic string) string {
+	m.Label = slices.Clone(m.Label) // collectors may share them
+	var values []string
+	for i, label := range m.Label {
+		if label.GetName() == "topic" {
+			m.Label[i] = &dto.LabelPair{Name: label.Name, Value: &topic}
+		}
+		values = append(values, m.Label[i].GetValue())
+	}
+	return strings.Join(values, "\x00")
+}
+
+func add(sum, m *dto.Metric) {
+	switch {
+	case sum.Gauge != nil:
+		sum.Gauge = &dto.Gauge{Value: new(sum.Gauge.GetValue() + m.Gauge.GetValue())}
+	case sum.Counter != nil:
+		sum.Counter = &dto.Counter{Value: new(sum.Counter.GetValue() + m.Counter.GetValue())}
+	case sum.Untyped != nil:
+		sum.Untyped = &dto.Untyped{Value: new(sum.Untyped.GetValue() + m.Untyped.GetValue())}
+	}
+}
+
+// JSON hides the names in an answer. It goes by the API's conventions:
+//
+//   - The fields topic and group hold a name.
+//   - The fields topics and groups hold names, or are keyed by them. Hidden ones are left out.
+//   - An id or a path is topic:NAME, group:NAME, or the same with a slash.
+//   - Lists hold partitions as NAME-INDEX.
+//   - A string with a space is a text. Any other is left alone: a state may be spelled like a topic.
+func (f *Filter) JSON(answer []byte) ([]byte, error) {
+	if f == nil {
+		return answer, nil
+	}
+	var out bytes.Buffer
+	c := copier{f, jsontext.NewDecoder(bytes.NewReader(answer)), jsontext.NewEncoder(&out, jsontext.EscapeForHTML(true))}
+	err := c.value(place{})
+	return bytes.TrimSuffix(out.Bytes(), []byte("\n")), err
+}
+
+// place is where a value stands.
+type place struct {
+	parent, field string // the names of the two innermost fields
+	lists         int    // arrays inside field
+}
+
+type copier struct {
+	*Filter
+	in  *jsontext.Decoder
+	out *jsontext.Encoder
+}
+
+func (c copier) value(at place) error {
+	token, err := c.in.ReadToken()
+	if err != nil {
+		return err
+	}
+	kind := token.Kind()
+	if kind == jsontext.KindString {
+		text := token.String()
+		if at.lists == 1 && c.leavesOut(at.field, text) {
+			return nil
+		}
+		return c.out.WriteToken(jsontext.String(c.hide(at, text)))
+	}
+	if err := c.out.WriteToken(token); err != nil {
+		return err
+	}
+	switch kind {
+	case jsontext.KindBeginArray:
+		at.lists++
+		return c.until(jsontext.KindEndArray, func() error { return c.value(at) })
+	case jsontext.KindBeginObject:
+		return c.until(jsontext.KindEndObject, func() error { return c.member(at) })
+	}
+	return nil
+}
+
+// until calls next for each element of an array or an object, and copies its end.
+func (c copier) until(end jsontext.Kind, next func() error) error {
+	for c.in.PeekKind() != end {
+		if err := next(); err != nil {
+			return err
+		}
+	}
+	return c.value(place{})
+}
+
+func (c copier) member(of place) error {
+	token, err := c.in.ReadToken()
+	if err != nil {
+		return err
+	}
+	key := token.String()
+	if of.lists == 0 && c.leavesOut(of.field, key) {
+		return c.in.SkipValue()
+	}
+	if err := c.out.WriteToken(jsontext.String(key)); err != nil {
+		return err
+	}
+	return c.value(place{parent: of.field, field: key})
+}
+
+func (f *Filter) leavesOut(field, name string) bool {
+	return field == "topics" && !f.Topic(name) || field == "groups" && !f.namesGroup(name)
+}
+
+func (f *Filter) hide(at place, text string) string {
+	visible := true
+	switch {
+	case text == "":
+	case at.field == "topic":
+		visible = f.Topic(text)
+	case at.field == "group" && at.parent != "sinks": // a sink's is its sink group
+		visible = f.namesGroup(text)
+	case at.field == "name" || at.field == "groups": // what has it was filtered as a whole
+	default:
+		return f.hideOther(at, text)
+	}
+	if !visible {
+		return Hidden
+	}
+	return text
+}
+
+func (f *Filter) hideOther(at place, text string) string {
+	for _, prefix := range []string{"group:", "group/"} {
+		if group, ok := strings.CutPrefix(text, prefix); ok && f.namesGroup(group) {
+			return text
+		} else if ok {
+			return prefix + Hidden
+		}
+	}
+	_, index := splitPartition(text)
+	isPartition := index != "" && (at.lists > 0 || at.field == "partition")
+	if isPartition || strings.ContainsAny(text, " \n") || strings.HasPrefix(text, "topic:") || strings.HasPrefix(text, "topic/") || strings.Contains(text, "partition/") {
+		return f.Text(text)
+	}
+	return text
 }
