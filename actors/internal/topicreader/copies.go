@@ -260,7 +260,7 @@ func (s *Session) relocate(ctx context.Context, t kadm.TopicDetail, now topiccop
 		}
 		log := partitionLog{source{topicPartition{t.Topic, partition}, t.ID}, client.Broker(int(p.Leader))}
 		start, end := firsts[t.Topic][partition].Offset, ends[t.Topic][partition].Offset
-		outcome, err := r.Decide(copiedLog{ctx, log, admin, start, searchUntil}, start, end)
+		outcome, err := r.Decide(copiedLog{ctx, log, admin, start, stable[t.Topic][partition].Offset, searchUntil}, start, end)
 		if err != nil {
 			return nil, failed(err)
 		}
@@ -275,6 +275,8 @@ type copiedLog struct {
 	log   partitionLog
 	admin *kadm.Client
 	start int64
+	// stable is the last stable offset. A scan ends there without an error.
+	stable int64
 	// searchUntil keeps a long search from failing every attempt.
 	searchUntil time.Time
 }
@@ -306,6 +308,7 @@ func (l copiedLog) EpochEnd(epoch int32) (int64, error) {
 }
 
 func (l copiedLog) Anchored(a topiccopy.Anchor, end int64) (int64, error) {
+	end = min(end, l.stable) // a position beyond would skip the records of an open transaction that commits
 	found, err := l.LastBefore(end)
 	if !a.Is(found) {
 		return -1, err

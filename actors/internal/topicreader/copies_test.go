@@ -5,8 +5,10 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/sluicehq/sluice/internal/topic/topiccopy"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -76,5 +78,25 @@ func TestALowerLeaderEpochShowsThatAnEarlierReleaseHasReadIntoANewCopy(t *testin
 	values[copyKey(kadm.TopicID{})] = decimal(1)
 	if got := crossedCopies(values, "orders", kadm.TopicID{}); got != "" {
 		t.Errorf("it warns a second time: %s", got)
+	}
+}
+
+func TestAPositionDoesNotPassATransactionThatIsOpenAfterTheAnchor(t *testing.T) {
+	c := newCluster(t)
+	s := c.open(c.node())
+	anchor := must(c.client.ProduceSync(c.ctx, &kgo.Record{Topic: "orders", Value: []byte("anchor")}).First())
+	// At the rollback the source had aborted records at offsets 1 and 2. It has lost those, and reused the offsets.
+	producer := c.connect(kgo.TransactionalID("open"))
+	c.check(producer.BeginTransaction())
+	c.check(producer.ProduceSync(c.ctx, &kgo.Record{Topic: "orders"}, &kgo.Record{Topic: "orders"}).FirstErr())
+	shift := topiccopy.Unshifted(3)
+	shift.Last = topiccopy.AnchorOf(anchor)
+
+	now := topiccopy.Copy{Created: 2, Mirroring: true}
+	now.Earlier = []topiccopy.Earlier{{Created: 1, Shifts: []topiccopy.Shift{shift}}}
+	r, _ := now.Relocate(topiccopy.Position{Offset: 3, Copy: 1}, 0)
+	starts, err := s.relocate(c.ctx, must(c.admin.ListTopics(c.ctx, "orders"))["orders"], now, map[int32]topiccopy.Relocation{0: r})
+	if want := (topiccopy.Start{Offset: 1}); starts[0] != want || err != nil {
+		t.Errorf("reading starts at %+v (%v), want %+v", starts[0], err, want)
 	}
 }
