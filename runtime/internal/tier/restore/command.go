@@ -53,7 +53,7 @@ func (d *Driver) poll(ctx context.Context, c peer.Command) (peer.Outcome, error)
 	defer cancel()
 	report, err := d.Peers.AskController(ctx, peer.Request{Command: &c})
 	switch status, answered := errors.AsType[*peerhttp.StatusError](err); {
-	case answered && status.Status == http.StatusBadRequest: // such as for a missing --tier, which waiting does not cure
+	case answered && status.Status == http.StatusBadRequest: // it cannot decode the command, which waiting does not cure
 		text := fmt.Sprintf("the controller, node %d, refuses: %v", brokerid.Of(d.Cluster.View().Controller), err)
 		return peer.Outcome{Done: true, Failure: &peer.CommandError{Text: text, Refused: true}}, nil
 	case err != nil:
