@@ -99,9 +99,6 @@ func (c *Coordination) Txn(transactionalID string) (txn.Ref, error) {
 	return c.txns.find(transactionalID)
 }
 
-// Txns are all coordinators of transactions on this node.
-func (c *Coordination) Txns() []txn.Ref { return c.txns.here() }
-
 func (c *Coordination) startTxns(log partition.Ref) (txn.Ref, error) {
 	return txn.Start(c.env.under, txn.Env{
 		Tree: c.env.Tree, Logger: c.env.Log, Log: log, Wall: c.env.Tree.Faults().Now,
@@ -140,8 +137,8 @@ func (c *Coordination) AddToTxn(a txn.Add) {
 		ref.Add(a)
 		return
 	}
-	var away *NotCoordinatorError
-	if !errors.As(err, &away) {
+	away, elsewhere := errors.AsType[*NotCoordinatorError](err)
+	if !elsewhere {
 		a.Done(slices.Repeat([]int16{coordinatorCode(err)}, len(a.Partitions)))
 		return
 	}
@@ -187,8 +184,8 @@ func (c *Coordination) Coordinate(id string, body kmsg.Request, done func(kmsg.R
 		ref.Handle(group.Request{Client: group.Client{ID: "share"}, Body: body, Done: done})
 		return
 	}
-	var away *NotCoordinatorError
-	if !errors.As(err, &away) {
+	away, elsewhere := errors.AsType[*NotCoordinatorError](err)
+	if !elsewhere {
 		done(group.Refuse(body, coordinatorCode(err)))
 		return
 	}

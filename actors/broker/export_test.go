@@ -10,6 +10,7 @@ import (
 	"github.com/sluicehq/sluice/actors/group"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/actors/txn"
 	"github.com/sluicehq/sluice/internal/task"
 )
 
@@ -103,3 +104,6 @@ func (b *Broker) AppendAt(node int32, a partition.Append) {
 
 // StoreDir is the node's data directory.
 func (b *Broker) StoreDir() string { return b.env.Store.Disks()[0].Dir }
+
+// Txns are all coordinators of transactions on this node.
+func (c *Coordination) Txns() []txn.Ref { return c.txns.here() }

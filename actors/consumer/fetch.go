@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/internal/serial"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
@@ -89,17 +88,6 @@ type Fetch struct {
 	// Where more than one byte is waited for, the records are read to know how
 	// many there are.
 	trying, again bool
-}
-
-// Start begins a fetch without an actor. It answers true when there is something to read
-// already, or nothing to wait for; else ready is called once when there is, when the time is over or
-// when Cancel is called, from any goroutine, and must not block. Then comes
-// Read, once, and Free.
-func Start(wants []Want, o Options, ready func(*Fetch)) (f *Fetch, now bool) {
-	var owner serial.Queue
-	f = &Fetch{wants: wants, o: o, ready: ready, post: func(e event) { owner.Do(e.apply) }}
-	owner.Do(func() { now = f.start() })
-	return f, now
 }
 
 // start reports true if there is no need to wait.

@@ -91,20 +91,6 @@ func (c *classic) become(state classicState) {
 	}
 }
 
-func (c *classic) parked() []*Request {
-	var list []*Request
-	for _, id := range c.order {
-		m := c.members[id]
-		if m.join != nil {
-			list = append(list, m.join)
-		}
-		if m.sync != nil {
-			list = append(list, m.sync)
-		}
-	}
-	return list
-}
-
 func (c *classic) fire(key timerKey) {
 	switch key.kind {
 	case pendingTimer:

@@ -70,3 +70,11 @@ var (
 
 // UncleanKey is the key under which a member notes that it is unclean.
 func (m *Member) UncleanKey() []byte { return persistence.UncleanKey(m.conf.Log) }
+
+// Campaign has the member try to lead. Turn has to be called next.
+func (m *Member) Campaign() {
+	if m.node.RawNode != nil && !m.handshake.unclean && m.sparse.storing == nil {
+		m.quiet.wake()
+		_ = m.node.Campaign()
+	}
+}

@@ -80,14 +80,6 @@ func (m *Member) RaiseTerm(term uint64) error {
 	return nil
 }
 
-// Campaign has the member try to lead. Turn has to be called next.
-func (m *Member) Campaign() {
-	if m.node.RawNode != nil && !m.handshake.unclean && m.sparse.storing == nil {
-		m.quiet.wake()
-		_ = m.node.Campaign()
-	}
-}
-
 // Transfer hands leadership to another voter once that has every entry; until
 // then, or until it has taken too long, nothing can be proposed. Turn has to be
 // called next.
