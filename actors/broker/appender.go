@@ -60,7 +60,7 @@ type ordered struct {
 }
 
 // Bounds of what is remembered of the past. A message that comes behind so many
-// later ones of its sender was given up long ago.
+// later ones of its sender was abandoned long ago.
 const (
 	orderedMax = 1 << 14
 	orderedAge = 1 << 12
@@ -108,7 +108,7 @@ func (ap *Appender) appendFor(m Append, done func(Appended)) {
 		err = record.Batch(m.Batch).Validate()
 	}
 	if err == nil && !ap.orders.accept(m.Order, m.ID, record.Batch(m.Batch).ProducerID()) {
-		return // given up, or on its way already
+		return // abandoned, or in flight already
 	}
 	if err != nil {
 		answer(notAppended(err))

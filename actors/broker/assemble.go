@@ -14,7 +14,7 @@ import (
 )
 
 // assemble makes the parts of a broker. Each holds only parts that are made before it;
-// the few that must reach a later one get its bell or one function.
+// the few that must reach a later one get its wake-up channel or one function.
 func assemble(env Env, restored persistence.Restored) *Broker {
 	e := &nodeEnv{Env: env}
 	c := &Catalog{env: e}

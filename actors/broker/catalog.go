@@ -178,11 +178,11 @@ func (c *Catalog) Clustered() bool { return c.env.Exchange != nil }
 // FreeBytes is what the volumes of the node's usable disks have left; 0 where that is
 // not known.
 func (c *Catalog) FreeBytes() int64 {
-	figures, err := c.env.Store.Figures()
+	stats, err := c.env.Store.Figures()
 	if err != nil {
 		return 0
 	}
-	return figures.Free + dataCapacity(c.env.Store).free
+	return stats.Free + dataCapacity(c.env.Store).free
 }
 
 // TopicStats returns this node's counters for a topic, or nil if there is no such topic. It takes no lock.

@@ -225,7 +225,7 @@ func (c *Coordination) coordinateFor(m Coordinate, done func(Coordinated)) {
 	ref.Handle(group.Request{Client: group.Client{ID: "share"}, Body: body, Done: answer})
 }
 
-// ForgetShare has all nodes read anew what is kept of a share group.
+// ForgetShare has all nodes reload the stored state of a share group.
 func (c *Coordination) ForgetShare(groupID string) {
 	c.Share().Forget(groupID)
 	for _, node := range c.leaders.peers() {

@@ -153,7 +153,7 @@ func (h *HeldLogs) review(image *controller.Image, state copyState) error {
 			me, _ := image.Broker(h.env.Node())
 			stranded := log == nil && me.Since > p.Created && p.Target != nil && slices.Equal(p.Replicas, []int32{me.Node})
 			emptied = emptied || stranded && inStore(image, t.ID)
-			// The voters that an empty log knows are the founders, and a move has changed them.
+			// The voters that an empty log knows are the bootstrap voters, and a move has changed them.
 			emptied = emptied || p.Moved && emptiedByRepair(me.Node, p, log)
 			if h.env.Exchange == nil || log != nil && state&copied == 0 && !emptied {
 				continue

@@ -51,9 +51,9 @@ func (t leaderTable) retract(node int32, all []Lead) (ended bool) {
 	return ended
 }
 
-// doubt takes back that a node is in sync: it may come back with less than it had.
-// It returns the nodes other than self that had said so.
-func (t leaderTable) doubt(node, self int32) map[int32]bool {
+// dropFromISRs removes a node from the ISRs that other leaders have announced: it may return with
+// a shorter log. It returns those leaders.
+func (t leaderTable) dropFromISRs(node, self int32) map[int32]bool {
 	said := map[int32]bool{}
 	for at, is := range t {
 		if i := slices.Index(is.inSync, node); i >= 0 && is.node != node && is.node != self {

@@ -194,7 +194,7 @@ func (l *Leaders) peer(node int32, up bool) {
 	h.up, h.met = up, true
 	again := h.doubted
 	if h.doubted = nil; !up {
-		h.doubted = l.known.doubt(node, l.env.Settings.Node)
+		h.doubted = l.known.dropFromISRs(node, l.env.Settings.Node)
 	}
 	l.mu.Unlock()
 	if up {

@@ -51,10 +51,10 @@ const startMax = time.Minute
 func (lc *lifecycle) start(ctx context.Context) error {
 	system := lc.env.Tree.System()
 	lives := new(int)
-	life, done := context.WithCancel(context.Background())
+	alive, done := context.WithCancel(context.Background())
 	lc.done = done
 	props := lc.env.Tree.Props("broker", supervise.Default, func() actor.Actor {
-		return &Actor{lives: lives, again: func() { lc.env.goFor("broker", func() { lc.rebuild(life) }) }}
+		return &Actor{lives: lives, again: func() { lc.env.goFor("broker", func() { lc.rebuild(alive) }) }}
 	})
 	pid, err := system.Root.WithGuardian(lc.env.Tree.Guardian()).SpawnNamed(props, "broker")
 	if err != nil {
@@ -175,12 +175,12 @@ func (lc *lifecycle) startMetadata(ctx context.Context, founders []int32) error 
 	return nil
 }
 
-// rebuild starts everything anew after the supervisor itself has failed, unless the
-// broker's life has ended.
-func (lc *lifecycle) rebuild(life context.Context) {
+// rebuild restarts all components after the supervisor itself has failed, unless the
+// broker has been stopped.
+func (lc *lifecycle) rebuild(alive context.Context) {
 	lc.starting.Lock()
 	defer lc.starting.Unlock()
-	if life.Err() != nil {
+	if alive.Err() != nil {
 		return
 	}
 	lc.stopFollowing()
@@ -188,7 +188,7 @@ func (lc *lifecycle) rebuild(life context.Context) {
 	lc.catalog.topics.Store(&map[string]*running{})
 	lc.coordination.groups.forget()
 	lc.coordination.txns.forget()
-	if err := lc.startParts(life); err != nil && life.Err() == nil {
+	if err := lc.startParts(alive); err != nil && alive.Err() == nil {
 		lc.env.Log.Error("cannot restart the broker; restart the node", "err", err)
 	}
 }

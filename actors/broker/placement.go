@@ -287,7 +287,7 @@ func (pl *Placement) startPartition(image *controller.Image, t *controller.Topic
 	// What this node has promised in another directory is lost with that one, and
 	// what it promised before the partition moved away with the log. Two that came
 	// back and have read as far as when they were voters would elect each other.
-	// A founder may learn of the partition and of its first move at once, and has lost nothing then.
+	// A bootstrap voter may learn of the partition and of its first move at once, and has lost nothing then.
 	me, _ := image.Broker(pl.env.Settings.Node)
 	lateFounder := p.FirstMove && slices.Contains(p.Founders, me.Node)
 	lost := pl.env.Exchange != nil && (me.Since > p.Created || p.Moved && !lateFounder) && !logs()[partition.LogName(t.ID, index)]

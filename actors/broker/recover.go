@@ -13,7 +13,7 @@ import (
 
 // Where the directories of most nodes are gone for good, those that are left have
 // no majority, and never will. An operator then gives the others up, on each of the
-// nodes that are left and while it is stopped; see replica.GiveUp for what becomes
+// nodes that are left and while it is stopped; see replica.DeclareLost for what becomes
 // of the groups.
 
 // Bereft is what it means to the groups of a store when nodes are given up.
@@ -69,7 +69,7 @@ func GiveUp(store *persistence.Store, nodes []int32) error {
 		sets = append(sets, persistence.KV{Key: givenUpKey(id), Value: v})
 	}
 	for _, log := range store.RaftLogs() {
-		sets = append(sets, replica.GiveUp(log, lost))
+		sets = append(sets, replica.DeclareLost(log, lost))
 	}
 	for part := range slices.Chunk(sets, 1000) {
 		if err := store.Do(&persistence.Write{Sets: part}); err != nil {

@@ -58,7 +58,7 @@ func (r *recovery) expectedLogs(image *controller.Image) (names []string) {
 // A repair of the store may have lost whole logs. Created as new ones, their replicas
 // would vote, and could elect a leader that lacks acknowledged records.
 
-// recreateMetadataLog is called before the metadata partition starts. A sole founder is
+// recreateMetadataLog is called before the metadata partition starts. A sole bootstrap voter is
 // left to foundOnce.
 func (r *recovery) recreateMetadataLog(founders []int32) error {
 	if !r.repaired.Load() || r.env.Exchange == nil || slices.Equal(founders, []int32{r.env.Node()}) {

@@ -17,19 +17,19 @@ const (
 	noOtherRun absence = iota
 	// laterRun: the store is an old copy, which lacks a run of its original.
 	laterRun
-	// standIn: an empty directory or an older copy ran in its place, and may have skipped offsets.
-	standIn
-	// standInBeforeRestore: another directory ran, and the store was restored since. Its replicas are unclean already.
-	standInBeforeRestore
+	// substitute: an empty directory or an older copy ran in its place, and may have skipped offsets.
+	substitute
+	// substituteBeforeRestore: another directory ran, and the store was restored since. Its replicas are unclean already.
+	substituteBeforeRestore
 )
 
 // unused raises own, which a log has found by itself, above the offsets that the node's other directories
 // have given out. reached is what an offsetRecorder has recorded of those, or 0.
 func (a absence) unused(own, reached record.Offset, restored bool) record.Offset {
-	if a == standIn { // its skip may not be recorded
+	if a == substitute { // its skip may not be recorded
 		own += lineage.WideGapMin
 	}
-	if reached == 0 || restored && a != standIn && a != standInBeforeRestore { // a restore sizes its own gap
+	if reached == 0 || restored && a != substitute && a != substituteBeforeRestore { // a restore sizes its own gap
 		return own
 	}
 	return max(own, reached+lineage.WideGapMin)
@@ -51,13 +51,13 @@ func absenceSince(own lastRun, before controller.Broker) absence {
 	covered := before.Incarnation <= own.runs[0] || slices.Contains(own.runs, before.Incarnation)
 	switch {
 	case covered && before.Store != "" && before.Store != own.store:
-		return standInBeforeRestore
+		return substituteBeforeRestore
 	case covered:
 		return noOtherRun
 	case before.Store == own.store && before.Sequence >= own.sequence:
 		return laterRun
 	}
-	return standIn
+	return substitute
 }
 
 // supersession notices that another directory ran as this node. What that one acknowledged is missing
@@ -87,4 +87,4 @@ func (s *supersession) notice(image *controller.Image) {
 }
 
 func (s *supersession) absence() absence { return absence(s.found.Load()) }
-func (s *supersession) happened() bool   { return s.absence() == laterRun || s.absence() == standIn }
+func (s *supersession) happened() bool   { return s.absence() == laterRun || s.absence() == substitute }

@@ -310,7 +310,7 @@ const (
 	slowChecks = 4
 )
 
-// slowDisk judges this node's disk from one latency sample a second.
+// slowDisk decides whether this node's disk is slow, from one latency sample a second.
 type slowDisk struct {
 	slow    bool
 	against int // samples in a row that contradict slow

@@ -23,16 +23,18 @@ var evictionInterval = period.Wait(30*time.Second, 3*time.Second)
 type clientActor struct {
 	env   Env
 	self  Ref
-	post  func(event)
-	stats *clientstats.Stats
-	ended func(reason error)
+	post  func(event)        // sends to the actor, from any goroutine
+	stats *clientstats.Stats // also read by the actor tree, from other goroutines
+	ended func(reason error) // Spec.Ended
 
+	// Only the actor uses the rest, except that a Reply borrows its session's partitions until Release.
 	sessions sessions
-	eviction *time.Timer // nil: not armed
-	// polls are not ready yet. The connection's limit on requests in flight
-	// bounds them.
-	polls    []*Reply
-	shares   shareRequests
+	eviction *time.Timer // nil: not armed. It is armed whenever there is a session
+	// polls are the requests whose Handler.Ready has not been called yet, and each gets exactly one
+	// call. The connection's limit on requests in flight bounds them.
+	polls  []*Reply
+	shares shareRequests
+	// draining says that the connection is closing, so that no request may wait. It is never reset.
 	draining bool
 }
 
@@ -65,12 +67,14 @@ func (a *clientActor) poll(m Poll) {
 	r.fetch.o, r.fetch.post, r.fetch.ready = m.Options, a.post, func(*Fetch) { a.ready(r) }
 	a.polls = append(a.polls, r) // first, so that it is answered even after a panic
 	a.stats.Request(m.ClientID)
-	if r.context, r.Code = a.sessions.context(m.Request); r.context.session != nil {
+	// If the session refuses the request, there are no partitions, and start reports it ready at once.
+	r.context, r.Code = a.sessions.context(m.Request)
+	if r.context.session != nil {
 		r.SessionID = r.context.session.id
 		a.armEviction()
 	}
 	a.locate(r)
-	if a.draining {
+	if a.draining { // a long poll would hold up the shutdown
 		r.fetch.o.Wait = 0
 	}
 	if r.fetch.start() {
@@ -78,7 +82,8 @@ func (a *clientActor) poll(m Poll) {
 	}
 }
 
-// locate finds the partitions of r.
+// locate finds the partitions of r. It does so for each request, since a replica may have moved
+// since the last one of the session.
 func (a *clientActor) locate(r *Reply) {
 	r.Parts = r.context.parts
 	r.Wants = make([]Want, len(r.Parts))
@@ -86,8 +91,9 @@ func (a *clientActor) locate(r *Reply) {
 	for i, p := range r.Parts {
 		w := &r.Wants[i]
 		*w = Want{From: record.Offset(p.offset), MaxBytes: int(max(p.maxBytes, 0)), CurrentEpoch: p.currentEpoch, LastEpoch: p.lastEpoch}
-		p.Preferred = -1
-		if r.handler.Locate(p, w); w.Err == nil && p.Topic != noted {
+		p.Preferred = -1 // the session keeps p, and would repeat the redirect of an earlier request
+		r.handler.Locate(p, w)
+		if w.Err == nil && p.Topic != noted {
 			noted = p.Topic
 			a.stats.Topic(noted.Name)
 		}
@@ -95,7 +101,7 @@ func (a *clientActor) locate(r *Reply) {
 	r.fetch.wants = r.Wants
 }
 
-// ready hands r over.
+// ready gives r to its handler, which owns it from then on.
 func (a *clientActor) ready(r *Reply) {
 	a.polls = slices.DeleteFunc(a.polls, func(other *Reply) bool { return other == r })
 	r.handler.Ready(r)
@@ -103,7 +109,7 @@ func (a *clientActor) ready(r *Reply) {
 
 func (a *clientActor) drain() {
 	a.draining = true
-	for _, r := range slices.Clone(a.polls) {
+	for _, r := range slices.Clone(a.polls) { // finish calls ready, which edits a.polls
 		r.fetch.finish()
 	}
 	a.shares.cancelPending()
@@ -191,7 +197,7 @@ func (a *clientActor) share(m Share) {
 		m.Request.Done(resp)
 	}
 	cancel := a.env.Share().Handle(q)
-	s.current = nil
+	s.current = nil // from here on the share actor answers it
 	if s.pending == nil {
 		s.pending = map[uint64]func(){}
 	}

@@ -29,7 +29,8 @@ type wantQueue struct {
 func (q *wantQueue) take(unused int) (i, bytes int, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.left += unused; q.next == len(q.wants) || q.wants[q.next].MaxBytes > q.left {
+	q.left += unused
+	if q.next == len(q.wants) || q.wants[q.next].MaxBytes > q.left {
 		return 0, 0, false
 	}
 	i, bytes = q.next, max(q.wants[q.next].MaxBytes, 0)

@@ -222,7 +222,7 @@ func factorFor(nodes int) int {
 // whichever node leads. A cluster that one broker has begun keeps that broker's default.
 func (i *Image) UsualFactor() int16 {
 	nodes := len(slices.DeleteFunc(slices.Clone(i.Brokers), func(b Broker) bool { return !i.Stores(b) || b.Remove || b.State == Gone }))
-	if slices.ContainsFunc(i.Brokers, func(b Broker) bool { return !i.Stores(b) }) { // the founders' number says nothing of the brokers'
+	if slices.ContainsFunc(i.Brokers, func(b Broker) bool { return !i.Stores(b) }) { // the number of bootstrap voters says nothing of the number of brokers
 		return int16(factorFor(nodes))
 	}
 	if len(i.Founders) < 2 {

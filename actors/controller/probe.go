@@ -22,8 +22,8 @@ const probeMax = 2 * time.Second
 
 // probed carries a request back to the actor, with the nodes that did not answer.
 type probed struct {
-	life    int
-	request asked
+	incarnation int // of the actor that began the probe
+	request     asked
 }
 
 // places reports whether deciding on request chooses nodes.
@@ -59,9 +59,9 @@ func (a *Actor) probe(q asked) bool {
 	}
 	a.probing++
 	measure := a.measurer()
-	life, system, at, tell := a.life, a.system, a.at, a.tell
+	incarnation, system, at, tell := a.life, a.system, a.at, a.tell
 	task.Go(a.env.Tree.Owner(a.self.Id), func() {
-		defer func() { tell(probed{life, q}) }() // also after a panic: q must be answered
+		defer func() { tell(probed{incarnation, q}) }() // also after a panic: q must be answered
 		ctx, cancel := context.WithTimeout(context.Background(), probeMax)
 		defer cancel()
 		errs := make([]error, len(targets))
@@ -84,7 +84,7 @@ func (a *Actor) probe(q asked) bool {
 }
 
 func (a *Actor) probed(m probed) {
-	if m.life == a.life {
+	if m.incarnation == a.life { // a restarted actor does not count the earlier probes
 		a.probing--
 	}
 	a.admit(m.request)

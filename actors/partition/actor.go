@@ -115,7 +115,7 @@ func (a *Actor) startCore(log *persistence.Log) {
 func (a *Actor) interrupt() {
 	if a.core != nil && !a.offline() {
 		a.core.dropAsked()
-		a.core.reassign.HandedOver(ErrInterrupted)
+		a.core.reassign.EndTransfer(ErrInterrupted)
 	}
 }
 
@@ -235,7 +235,7 @@ func (a *Actor) turnOnline() {
 		case errors.Is(x.Err, persistence.ErrNoSpace):
 			a.full = x.Err
 			a.scheduleTend()
-			a.core.reassign.Yield()
+			a.core.reassign.Resign()
 		case x.Err != nil:
 			panic(fmt.Errorf("write to %s: %w", a.ID, x.Err))
 		default:

@@ -40,7 +40,8 @@ func (p *part) priorityOf(data []byte) persistence.Priority {
 	return p.Priority
 }
 
-// accept proposes the batches for which there is room, and refuses the others.
+// accept proposes the batches for which there is room, and refuses the others. It decides for each run
+// of one priority, so that a full disk refuses records but still takes the markers between them.
 func (a *Actor) accept(list []*pending) {
 	for len(list) > 0 {
 		priority, bytes, n := a.priorityOf(list[0].Batch), 0, 0
@@ -187,7 +188,7 @@ type lastAck struct {
 	tick        int
 }
 
-// takes says whether m goes on to raft. It cuts off the entries for which there
+// takes says whether m goes on to raft. It removes the entries for which there
 // is no room; the leader sends them again.
 func (a *Actor) takes(m *raftpb.Message) bool {
 	if a.disk.Paused() && replica.FromMember(m) {

@@ -363,7 +363,7 @@ func (c *core) driveFrom(source cleaned) error {
 	if changed {
 		c.reassign.Changed()
 	} else {
-		c.reassign.CarryIfStored()
+		c.reassign.StepIfStored()
 	}
 	if c.member.Unclean() != c.view.Unclean {
 		c.isr.Note() // a group that falls quiet gets no tick that would do it
@@ -446,17 +446,17 @@ func (c *core) tick(now int64) {
 	c.member.Tick()
 	c.expireOpen()
 	c.confirms.Expire()
-	c.reassign.ExpireHandover()
+	c.reassign.ExpireTransfer()
 	// A group that has fallen quiet gets no later tick to refresh its ISR.
-	if c.view.Ticks%noteTicks == 0 || c.reassign.Wishing() || c.member.Quiet() {
+	if c.view.Ticks%noteTicks == 0 || c.reassign.Reassigning() || c.member.Quiet() {
 		c.isr.Note()
-		c.reassign.Carry()
+		c.reassign.Step()
 	}
 }
 
 // wantsTime says whether ticks are needed.
 func (c *core) wantsTime() bool {
-	return !c.member.Alone() && !c.member.Quiet() || c.reassign.Wishing() || c.reassign.HandingOver() || len(c.open)+c.confirms.Waiting()+len(c.held) > 0
+	return !c.member.Alone() && !c.member.Quiet() || c.reassign.Reassigning() || c.reassign.Transferring() || len(c.open)+c.confirms.Waiting()+len(c.held) > 0
 }
 
 // close ends the replica: whoever waits is answered. No write is on its way.

@@ -2,8 +2,8 @@
 // batches their offsets, checks the sequences of their producers in the same
 // step, and says when they are committed.
 //
-// Batches do not go through its mailbox but lie in an inbox, where they are
-// still when the actor starts anew; all that waits there goes to the disk
+// Batches do not go through its mailbox but lie in an inbox, which
+// survives a restart of the actor; all that waits there goes to the disk
 // together. Nobody who reads asks the actor: offsets are numbers that it
 // publishes, and bytes come from the log.
 //

@@ -186,7 +186,7 @@ func (c *core) depose() {
 	}
 	c.repeats = c.repeats[:0]
 	c.dropAsked()
-	c.reassign.HandedOver(nil)
+	c.reassign.EndTransfer(nil)
 }
 
 // dropAsked sends those to the next leader who have asked this one for anything but an append.
@@ -196,7 +196,7 @@ func (c *core) dropAsked() {
 	c.mirror.Drop()
 	c.trims.Drop(ErrNotLeader)
 	c.confirms.Drop(ErrNotLeader)
-	c.reassign.DropWish(ErrNotLeader)
+	c.reassign.Abort(ErrNotLeader)
 }
 
 // noteSkip is called by a new leader whose log ended at end.

@@ -180,7 +180,7 @@ func (s *scenario) lead(n *simNode) []string {
 		if lead == nil {
 			return false
 		}
-		if lead != n && !lead.core.reassign.HandingOver() {
+		if lead != n && !lead.core.reassign.Transferring() {
 			lead.do(func() { lead.core.reassign.Transfer(n.id, func(error) {}) })
 		}
 		return lead == n

@@ -40,7 +40,7 @@ func newPart(env Env) *part {
 	p.life, p.endLife = context.WithCancel(context.Background())
 
 	recovering := &recovery.Env{
-		ID: p.ID, Node: p.Node, Logger: p.Log, Life: p.life, Replica: ref,
+		ID: p.ID, Node: p.Node, Logger: p.Log, Ctx: p.life, Replica: ref,
 		Founders: p.Founders, Assigned: p.Assigned, WhileAlive: p.whileAlive, Restart: p.restart,
 	}
 	if p.Exchange != nil {
@@ -82,7 +82,7 @@ func (s *shared) init(id ID, node uint64, log *slog.Logger, c *Config, voters []
 	s.status.Store(&Status{Epoch: -1, Voters: voters})
 }
 
-// newCore connects the parts of one life of the actor. The Raft member can be opened only after
+// newCore connects the parts of one incarnation of the actor. The Raft member can be opened only after
 // the state is restored, so they get it later, by connect.
 func newCore(s *shared, b *begin) *core {
 	c := &core{shared: s, host: b.host, log: b.log, several: b.several, keepEvery: cmp.Or(b.keepBatches, keepBatches)}

@@ -15,9 +15,10 @@ import (
 // It keeps nothing durable: partitions recognise the batches that a client
 // sends again after it has reconnected.
 type clientActor struct {
+	// order has every write that has neither reached a partition nor failed. Only the actor uses it.
 	order sequencer
-	stats *clientstats.Stats
-	ended func(reason error)
+	stats *clientstats.Stats // also read by the actor tree, from other goroutines
+	ended func(reason error) // Spec.Ended
 }
 
 // Receive is the table of contents of the actor.
@@ -31,10 +32,12 @@ func (a *clientActor) Receive(ctx actor.Context) {
 }
 
 func (a *clientActor) produce(m Produce) {
+	// The writes are taken first: after a panic below, Ended answers only those that the sequencer has.
 	a.order.take(m.Writes)
-	if !m.Continued {
+	if !m.Continued { // or one request would count several times
 		a.stats.Request(m.ClientID)
 	}
+	// Counting precedes append. A partition may answer at once, and the sender then reuses the batch.
 	var records, bytes int64
 	for i := range m.Writes {
 		w := &m.Writes[i]
@@ -51,6 +54,7 @@ func (a *clientActor) produce(m Produce) {
 // Ended closes the connection, then fails the writes that have not reached a
 // partition. Partitions answer the others.
 func (a *clientActor) Ended(reason error) {
+	// Deferred, so that the writes are answered and their memory is freed even if ended panics.
 	defer a.order.abort(supervise.ErrStopped)
 	a.ended(reason)
 }

@@ -17,7 +17,7 @@ type Topics interface {
 	Topic(ctx context.Context, name string) (Topic, error)
 	// Target finds a partition, whichever node leads it.
 	Target(id partition.ID) (Target, error)
-	// Feeder is a number that no other feeder ever has.
+	// Feeder returns a producer id for a sink. No id is returned twice.
 	Feeder(ctx context.Context) (int64, error)
 }
 

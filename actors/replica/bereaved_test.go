@@ -101,7 +101,7 @@ func (x *history) moving(order []int) (lost []uint64) {
 
 // giveUp starts a node whose operator says that the disks of others will not come back.
 func (h *host) giveUp(lost []uint64) {
-	gone := replica.GiveUp(h.disk, lost)
+	gone := replica.DeclareLost(h.disk, lost)
 	h.disk.seen.kv[string(gone.Key)] = string(gone.Value)
 	h.disk.safe.kv[string(gone.Key)] = string(gone.Value)
 	h.start()
@@ -153,7 +153,7 @@ func TestAGroupThatCanDoWithoutThoseGivenUpStaysAsItIs(t *testing.T) {
 	gone.stop("kill")
 	gone.life = 0
 	other.stop("kill")
-	note := replica.GiveUp(other.disk, []uint64{gone.id})
+	note := replica.DeclareLost(other.disk, []uint64{gone.id})
 	other.disk.seen.kv[string(note.Key)] = string(note.Value)
 	other.start()
 	x.write(10)

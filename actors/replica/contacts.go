@@ -75,12 +75,12 @@ func (r *reachability) inTurn(conf *raftpb.ConfState, self uint64, group Group) 
 
 // An empty or outdated log names members that may all have left the group since. A quiescent
 // leader still believes that the replica has everything, and sends nothing. So a replica
-// that needs a leader also says hello to the nodes that the metadata names.
+// that needs a leader also begins the recovery handshake with the nodes that the metadata names.
 
-// seekTicks is how often a clean replica without a leader says hello.
+// seekTicks is how often a clean replica without a leader sends a handshake.
 const seekTicks = 2 * electionTicks
 
-// contacts are the nodes to say hello to.
+// contacts are the nodes to send a handshake to.
 func (hs *handshake) contacts() []uint64 {
 	ids := hs.others()
 	if hs.conf.Assigned == nil || hs.node.lead != raft.None && !hs.unclean {
@@ -95,10 +95,10 @@ func (hs *handshake) contacts() []uint64 {
 }
 
 // tickSeek has a clean replica without a leader wake those whom no campaign of its own reaches.
-// The First of a new group says hello to everyone.
+// The First of a new group sends a handshake to every member.
 func (hs *handshake) tickSeek() {
 	if hs.conf.First && hs.node.term == 0 {
-		hs.all = true // who was not there yet has not heard the last hello
+		hs.all = true // a member that has started since has missed the last one
 	}
 	if hs.node.lead != raft.None || hs.conf.Assigned == nil {
 		return

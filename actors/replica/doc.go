@@ -13,7 +13,7 @@
 //	writer          write.go       the writes that are on their way to the disk
 //	membership      membership.go  changes of the members, also forced ones
 //	reachability    contacts.go    which members can be reached
-//	handshake       hello.go       hellos, and what an unclean member may hear and whom it votes for
+//	handshake       hello.go       the recovery handshake, and the votes of an unclean member
 //	lossRecovery    loss.go        the report and the offset gap after an election that lost entries
 //	leaderCheck     lineage.go     leaders whose log contradicts the member's
 //	quiescence      quiet.go       when ticks stop, and who campaigns if the leader's node is gone

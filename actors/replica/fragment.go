@@ -88,11 +88,11 @@ func (a *reassembly) add(fragment []byte) (message []byte, err error) {
 	if id != a.id || size != a.size || at < len(a.buf) { // of another message, or repeated
 		return nil, nil
 	}
-	if at > len(a.buf) {
+	if at > len(a.buf) { // a fragment was lost, and Raft will send the whole message again
 		a.id, a.buf = 0, nil
 		return nil, nil
 	}
-	if end := at + len(part); end > cap(a.buf) { // room comes with the bytes, not with what they promise
+	if end := at + len(part); end > cap(a.buf) { // grow with what has arrived: a wrong size must not allocate 256 MiB
 		a.buf = append(make([]byte, 0, min(4*end, size)), a.buf...)
 	}
 	a.buf = append(a.buf, part...)

@@ -114,7 +114,7 @@ const (
 )
 
 // greet begins the hellos. That the member is unclean is kept until it is not:
-// it may be stopped before. It reports whether the log has the key with anewSuffix.
+// it may be stopped before. It reports whether the log has the key with recreatedSuffix.
 func (hs *handshake) greet() (recreated bool, err error) {
 	hs.session, hs.all, hs.met = hs.rand.Uint64()|1, true, map[uint64]meeting{}
 	reason, marked, err := hs.conf.Log.Get(persistence.UncleanKey(hs.conf.Log))
@@ -135,9 +135,9 @@ func (hs *handshake) greet() (recreated bool, err error) {
 		hs.writer.mark(persistence.UncleanKey(hs.conf.Log))
 	}
 	if last, _ := hs.state.LastIndex(); hs.unclean && last == 0 {
-		hs.writer.mark(memberKey(hs.conf.Log, anewSuffix))
+		hs.writer.mark(memberKey(hs.conf.Log, recreatedSuffix))
 	}
-	_, recreated, err = hs.conf.Log.Get(memberKey(hs.conf.Log, anewSuffix))
+	_, recreated, err = hs.conf.Log.Get(memberKey(hs.conf.Log, recreatedSuffix))
 	return recreated, err
 }
 
@@ -314,8 +314,8 @@ func (hs *handshake) tickUnclean() {
 func (hs *handshake) learn(x *raftpb.SnapshotMetadata) {
 	if hs.unclean && x.GetIndex() > max(hs.membership.confIndex, hs.changed) && len(x.GetConfState().GetVoters()) > 0 {
 		hs.latest, hs.changed, hs.all = x.GetConfState(), x.GetIndex(), true
-		if len(hs.membership.givenUp) > 0 {
-			hs.latest, _ = remaining(hs.latest, hs.membership.givenUp)
+		if len(hs.membership.lost) > 0 {
+			hs.latest, _ = remaining(hs.latest, hs.membership.lost)
 		}
 	}
 }

@@ -8,13 +8,14 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// Propose hands entries to the group, in their order: all of them or none.
+// Propose appends one entry for each of data, in order: all of them or none. The partition has
+// assigned consecutive offsets and sequences to them, so a partial proposal would leave a hole.
 //
-// While the member is alone the slices are used as they are and must not change
-// until their entries come out as committed. In a group of several raft takes a
-// copy, since a follower that is behind may need it longer than whoever proposed:
-// they may be used again at once. Turn has to be called next.
+// In a group of one the slices are not copied, and must not change until their entries are
+// committed. In a larger group raft copies them, since a slow follower may need an entry after the
+// producer has been answered, so the caller may reuse them at once. Turn has to be called next.
 func (m *Member) Propose(data ...[]byte) error {
+	// A sole member whose store is an old copy would assign offsets that the original has used.
 	if !m.Leading() || m.solo != nil && m.solo.stale {
 		return ErrNotLeader
 	}
@@ -26,18 +27,20 @@ func (m *Member) Propose(data ...[]byte) error {
 	for _, b := range data {
 		size += len(b)
 	}
+	// Without a limit, a leader whose followers are slow would hold all proposals in memory. The first one
+	// always passes, or a proposal above the limit could never be written.
 	if m.node.uncommitted > 0 && m.node.uncommitted+size > uncommittedMax {
 		return fmt.Errorf("propose to %s: %w", m.conf.Log.Name(), ErrBusy)
 	}
-	m.quiet.wake()
-	// A message to a follower is made of each part at once.
+	m.quiet.wake() // a quiescent leader gets no ticks, so it would never repeat a lost append
+	// Raft sends appends after each step, so followers get the first entries while the later ones are added.
 	for len(data) > 0 {
 		n, bytes := 0, 0
 		for n < len(data) && (n == 0 || bytes+len(data[n]) <= messageBytes) {
 			bytes += len(data[n])
 			n++
 		}
-		if err := m.node.propose(data[:n]); err != nil { // it refuses the first part, or none
+		if err := m.node.propose(data[:n]); err != nil { // only the first step can fail: nothing changes raft's state in between
 			return fmt.Errorf("propose to %s: %w: %w", m.conf.Log.Name(), ErrNotLeader, err)
 		}
 		data = data[n:]
@@ -90,8 +93,8 @@ func (m *Member) Transfer(to uint64) {
 	}
 }
 
-// urge tells who is to take over once more. Raft tells it once and takes no proposal for
-// ten ticks, though that is in vain where it does not know yet that it has become a voter.
+// urge repeats MsgTimeoutNow to the target of a leadership transfer. Raft sends it once, and a target that
+// does not know yet that it is a voter ignores it. Proposals would then be refused for ten ticks in vain.
 func (m *Member) urge() {
 	to := m.node.BasicStatus().LeadTransferee
 	if to == raft.None {
@@ -104,8 +107,8 @@ func (m *Member) urge() {
 	})
 }
 
-// Resign ends the leadership in favour of the voter that is furthest, if one is
-// near. Turn has to be called next.
+// Resign transfers leadership to the most up-to-date voter if that has nearly caught up, and
+// otherwise steps down. Turn has to be called next.
 func (m *Member) Resign() {
 	if m.node.RawNode == nil || !m.Leading() {
 		return
@@ -124,5 +127,5 @@ func (m *Member) Resign() {
 	m.node.stepDown()
 }
 
-// messagesBehind is how many entries behind a member may be to be handed over to.
+// messagesBehind is how many entries the target of a transfer may lack. Proposals are refused while it catches up.
 const messagesBehind = 1024

@@ -58,7 +58,7 @@ func (hs *handshake) weigh() {
 		for _, h := range voters {
 			hs.unused, hs.told = max(hs.unused, h.unused), max(hs.told, h.term)
 		}
-		unsure := hs.doubt && !hs.conf.AcceptLoss || hs.best == hs.conf.ID && hs.membership.alone && len(hs.membership.givenUp) == 0 // others may have joined since
+		unsure := hs.doubt && !hs.conf.AcceptLoss || hs.best == hs.conf.ID && hs.membership.alone && len(hs.membership.lost) == 0 // others may have joined since
 		if unsure && (hs.conf.Only == nil || !hs.conf.Only()) || hs.doubt && hs.learnerObjects(voters[hs.best]) {
 			hs.best = raft.None
 		}
@@ -130,7 +130,7 @@ type lossRecovery struct {
 	handshake *handshake
 
 	skip      record.Offset // the term begins with a leap to there; 0: without
-	recreated bool          // the log was lost, and has begun again; see anewSuffix
+	recreated bool          // the log was lost, and has begun again; see recreatedSuffix
 }
 
 // elected reports a loss if the election may have caused one, and decides on the offset gap.

@@ -19,21 +19,22 @@ import (
 //
 //   - The members and confIndex are in one write, and no change up to confIndex is applied again.
 //   - alone is what the members say, as soon as a change is applied.
-//   - givenUp is on disk for as long as it is here.
+//   - lost is on disk for as long as it is here.
 type membership struct {
 	*env
 	writer *writer
 
-	confIndex uint64 // of the change by which the members are what they are
-	alone     bool
-	// givenUp are the members whose disks will not come back, until all know that they
-	// are none any more; buried is the term in which that was proposed.
-	givenUp []uint64
-	buried  uint64
+	confIndex uint64 // the log index of the last membership change that was applied
+	alone     bool   // this member is the only one
+	// lost are the members that an operator has declared permanently lost. The list is kept until
+	// their removal is committed.
+	lost []uint64
+	// removalTerm is the term in which this leader has proposed that removal; 0: it has to be proposed.
+	removalTerm uint64
 }
 
-// changeMembers applies e if it changes the members of the group. What comes out
-// again after a restart has been applied already.
+// changeMembers applies e if it is a membership change. After a restart raft delivers committed
+// entries again; applying an old change to the newer membership would corrupt that.
 func (ms *membership) changeMembers(e *raftpb.Entry) error {
 	change, err := changeOf(e)
 	if err != nil {
@@ -47,11 +48,12 @@ func (ms *membership) changeMembers(e *raftpb.Entry) error {
 		return err
 	}
 	ms.setConfIndex(w, e.GetIndex())
-	if len(ms.givenUp) > 0 {
-		ms.rest(w, change)
+	if len(ms.lost) > 0 {
+		ms.finishRemoval(w, change)
 	}
 	ms.alone = ms.state.Alone()
-	// Those that are none any more forget the group once they are told.
+	// Removed replicas delete their logs once they are told. If a crash then lost this write, the member
+	// would wait for their votes for ever, so it is fsynced whatever the flush policy.
 	w.Strict, w.members = true, true
 	ms.writer.submit(w)
 	return nil
@@ -100,7 +102,7 @@ func (ms *membership) load() error {
 	if ok && len(v) == 8 {
 		ms.confIndex = binary.BigEndian.Uint64(v)
 	}
-	err = ms.bereave()
+	err = ms.loadLost()
 	ms.alone = ms.state.Alone()
 	return err
 }
@@ -140,30 +142,28 @@ func quorum(voters []uint64, have map[uint64]bool) bool {
 	return n > len(voters)/2
 }
 
-// Where the disks of most members are gone for good, those that are left can
-// neither elect a leader nor change who the members are. An operator says then
-// whose disks will not come back: GiveUp notes it in the logs that are left, and
-// when their members are opened they go on without the others.
+// When a majority of the disks is permanently lost, the surviving members can neither elect a
+// leader nor change the membership. An operator then declares the lost members: DeclareLost records
+// them in the surviving logs, and each member acts on that when it is opened.
 //
-//   - A group that can elect a leader without them takes no notice: its members
-//     change in order.
-//   - Otherwise the voters that are left are the voters; where none is, those that
-//     only followed. What they lack of what was committed is lost. So they are
-//     unclean: all of them say hello, the one whose log ends last is elected, and
-//     no offset or term that was given out is used again.
-//   - The leader then has the change committed as well: who joins later learns from
-//     the log who the members are.
+//   - A group that still has a quorum ignores the declaration, and changes its membership
+//     through the log as usual.
+//   - Otherwise the surviving voters become the only voters, or the learners if no voter survives.
+//     Committed entries that they lack are lost, so they are unclean: they do the recovery
+//     handshake, the most up-to-date one is elected, and no offset or term is reused.
+//   - The leader then also commits the change, so that a replica that joins later learns the
+//     membership from the log.
 
-// givenUpKey is where a log says whose disks will not come back.
-func givenUpKey(log raftstate.Log) []byte { return log.StateKey(persistence.KeyConfState, 'g') }
+// lostKey is the key of the members that were declared lost.
+func lostKey(log raftstate.Log) []byte { return log.StateKey(persistence.KeyConfState, 'g') }
 
-// doubtTerms is more terms than there were of which nobody who is left has heard:
-// clients know them as epochs.
-const doubtTerms = 1000
+// skippedTerms is how many terms a forced recovery skips. The lost members may have reached terms that
+// no survivor has seen, and clients that know those as leader epochs would reject a lower one.
+const skippedTerms = 1000
 
 const (
-	toJudge = 0 // whether the group can do without them is not known yet
-	without = 1 // the members are those that are left; what is committed does not say so
+	undecided = 0 // the member has not checked yet whether the group has a quorum without them
+	forced    = 1 // the survivors are the members, but that change is not committed yet
 )
 
 // Needs says whether the group of log needs some of lost to elect a leader, and who
@@ -182,13 +182,13 @@ func Needs(log raftstate.Log, lost []uint64) (voters, left []uint64, needed bool
 	return voters, rest.GetVoters(), needed, nil
 }
 
-// GiveUp is the change that has the member of a log go on without the members in
-// lost, whose disks will not come back. The member must be closed.
-func GiveUp(log raftstate.Log, lost []uint64) persistence.KV {
-	return persistence.KV{Key: givenUpKey(log), Value: encodeGivenUp(toJudge, lost)}
+// DeclareLost returns the write that declares the members in lost permanently lost. The log's own
+// member must be closed.
+func DeclareLost(log raftstate.Log, lost []uint64) persistence.KV {
+	return persistence.KV{Key: lostKey(log), Value: encodeLost(undecided, lost)}
 }
 
-func encodeGivenUp(state byte, lost []uint64) []byte {
+func encodeLost(state byte, lost []uint64) []byte {
 	b := []byte{state}
 	for _, id := range lost {
 		b = binary.BigEndian.AppendUint64(b, id)
@@ -196,36 +196,36 @@ func encodeGivenUp(state byte, lost []uint64) []byte {
 	return b
 }
 
-var errGivenUp = errors.New("the stored list of lost replicas is corrupt")
+var errLostList = errors.New("the stored list of lost replicas is corrupt")
 
-// bereave reads whom an operator has given up, and goes on without them if they are
-// needed. It then sets Config.AcceptLoss, and the first time Config.Unclean.
-func (ms *membership) bereave() error {
-	v, ok, err := ms.conf.Log.Get(givenUpKey(ms.conf.Log))
+// loadLost loads the members that were declared lost, and removes them by force if there is no quorum
+// without them. It then sets Config.AcceptLoss, and the first time Config.Unclean.
+func (ms *membership) loadLost() error {
+	v, ok, err := ms.conf.Log.Get(lostKey(ms.conf.Log))
 	if err != nil || !ok {
 		return err
 	}
 	if len(v)%8 != 1 {
-		return errGivenUp
+		return errLostList
 	}
 	for b := v[1:]; len(b) > 0; b = b[8:] {
-		ms.givenUp = append(ms.givenUp, binary.BigEndian.Uint64(b))
+		ms.lost = append(ms.lost, binary.BigEndian.Uint64(b))
 	}
-	if v[0] == toJudge {
-		left, needed := remaining(confOf(ms.state), ms.givenUp)
+	if v[0] == undecided {
+		left, needed := remaining(confOf(ms.state), ms.lost)
 		w := ms.writer.newWrite()
 		if !needed || !slices.Contains(slices.Concat(left.GetVoters(), left.GetLearners()), ms.conf.ID) {
-			ms.givenUp = nil
-			w.Deletes = append(w.Deletes, givenUpKey(ms.conf.Log))
+			ms.lost = nil
+			w.Deletes = append(w.Deletes, lostKey(ms.conf.Log))
 			ms.writer.submit(w)
 			return nil
 		}
 		hard, _, _ := ms.state.InitialState()
-		term := hard.GetTerm() + doubtTerms
+		term := hard.GetTerm() + skippedTerms
 		hard = &raftpb.HardState{Term: &term, Vote: new(uint64(raft.None)), Commit: new(hard.GetCommit())}
 		ms.state.Hard(hard)
-		// The term goes first, and by itself as in keepHard: without the rest the log is
-		// judged once more.
+		// The term goes first, and by itself as in keepHard: after a crash between the two writes
+		// the recovery is repeated. In the other order, a crash could let the group reuse terms.
 		first := ms.writer.newWrite()
 		if err := errors.Join(ms.state.SetHard(&first.Write, hard), ms.state.SetConf(&w.Write, left)); err != nil {
 			return err
@@ -233,25 +233,25 @@ func (ms *membership) bereave() error {
 		ms.writer.submit(first)
 		w.Strict = true
 		w.Sets = append(w.Sets,
-			persistence.KV{Key: givenUpKey(ms.conf.Log), Value: encodeGivenUp(without, ms.givenUp)},
+			persistence.KV{Key: lostKey(ms.conf.Log), Value: encodeLost(forced, ms.lost)},
 			persistence.KV{Key: persistence.UncleanKey(ms.conf.Log), Value: []byte{1}})
 		ms.writer.submit(w)
 		ms.conf.Unclean = true
 		ms.conf.Logger.Warn("an operator declared a majority of replicas lost; continuing with the remaining ones", "log", ms.conf.Log.Name(),
-			"lost", brokerid.Map(ms.givenUp, brokerid.Of), "left", brokerid.Map(left.GetVoters(), brokerid.Of))
+			"lost", brokerid.Map(ms.lost, brokerid.Of), "left", brokerid.Map(left.GetVoters(), brokerid.Of))
 	}
 	ms.conf.AcceptLoss = true
 	return nil
 }
 
-// remaining are the members without those that were given up. Needed: the others
-// cannot elect a leader.
-func remaining(conf *raftpb.ConfState, givenUp []uint64) (left *raftpb.ConfState, needed bool) {
+// remaining returns the membership without the lost members. needed says that the survivors are
+// no quorum; if they are one, the membership is returned unchanged.
+func remaining(conf *raftpb.ConfState, lost []uint64) (left *raftpb.ConfState, needed bool) {
 	alive := map[uint64]bool{}
 	keep := func(lists ...[]uint64) []uint64 {
 		ids := slices.Concat(lists...)
 		slices.Sort(ids)
-		return slices.DeleteFunc(slices.Compact(ids), func(id uint64) bool { return slices.Contains(givenUp, id) })
+		return slices.DeleteFunc(slices.Compact(ids), func(id uint64) bool { return slices.Contains(lost, id) })
 	}
 	voters := keep(conf.GetVoters(), conf.GetVotersOutgoing())
 	learners := slices.DeleteFunc(keep(conf.GetLearners(), conf.GetLearnersNext()), func(id uint64) bool { return slices.Contains(voters, id) })
@@ -267,10 +267,11 @@ func remaining(conf *raftpb.ConfState, givenUp []uint64) (left *raftpb.ConfState
 	return &raftpb.ConfState{Voters: voters, Learners: learners}, true
 }
 
-// bury has the group commit that the members are those that are left. By the log they may
-// have had no vote so far.
-func (ms *membership) bury(unclean bool) {
-	if len(ms.givenUp) == 0 || !ms.node.leading() || unclean || ms.node.begun == 0 || ms.node.applied < ms.node.begun || ms.buried == ms.node.term {
+// proposeRemoval proposes the removal of the lost members. It also adds the survivors as voters, since the log
+// may know them only as learners.
+func (ms *membership) proposeRemoval(unclean bool) {
+	// Raft silently drops a membership change until the leader has applied the entries of earlier terms.
+	if len(ms.lost) == 0 || !ms.node.leading() || unclean || ms.node.begun == 0 || ms.node.applied < ms.node.begun || ms.removalTerm == ms.node.term {
 		return
 	}
 	c := &raftpb.ConfChangeV2{}
@@ -280,56 +281,57 @@ func (ms *membership) bury(unclean bool) {
 		}
 	}
 	with(raftpb.ConfChangeAddNode, confOf(ms.state).GetVoters())
-	with(raftpb.ConfChangeRemoveNode, ms.givenUp)
+	with(raftpb.ConfChangeRemoveNode, ms.lost)
 	if err := ms.node.ProposeConfChange(c); err == nil {
-		ms.buried = ms.node.term
+		ms.removalTerm = ms.node.term
 	}
 }
 
-// applyMembers has raft's machine apply a change of members. Where an earlier one was not
-// over when disks were lost, those that are left have got over it, and its end comes late.
-// Whoever reads the log afterwards gets over it here.
+// applyMembers has raft apply a membership change. A forced recovery ends a joint configuration outside
+// the log. So a survivor may meet the entry that leaves it when it is not joint any more, and a later
+// replica may meet the next change while it still is. Raft would panic at either.
 func (ms *membership) applyMembers(change raftpb.ConfChangeI) *raftpb.ConfState {
 	conf := confOf(ms.state)
 	joint, ends := len(conf.GetVotersOutgoing()) > 0, change.AsV2().LeaveJoint()
 	switch {
-	case ends && !joint && len(ms.givenUp) > 0:
+	case ends && !joint && len(ms.lost) > 0:
 		return conf
 	case joint && !ends:
 		conf = ms.node.ApplyConfChange(&raftpb.ConfChangeV2{})
 	}
-	if !ends && len(ms.givenUp) > 0 {
-		spared := ms.spare(change.AsV2(), conf.GetVoters())
-		if len(spared.GetChanges()) == 0 {
+	if !ends && len(ms.lost) > 0 {
+		kept := ms.forSurvivors(change.AsV2(), conf.GetVoters())
+		if len(kept.GetChanges()) == 0 {
 			return conf
 		}
-		change = spared
+		change = kept
 	}
 	return ms.node.ApplyConfChange(change)
 }
 
-// spare is what those that are left do of a change that was in the log when the others were
-// given up: it brings none of those back, and takes no vote of who is left. Whoever joins
-// later does all of it, and comes to the same members with the change that bury proposes.
-func (ms *membership) spare(change *raftpb.ConfChangeV2, voters []uint64) *raftpb.ConfChangeV2 {
+// forSurvivors returns what survivors apply of a change that was in the log before the forced recovery: it
+// adds no lost member, and demotes or removes no surviving voter. A replica that joins later applies
+// all of it, and reaches the same membership through the change of proposeRemoval.
+func (ms *membership) forSurvivors(change *raftpb.ConfChangeV2, voters []uint64) *raftpb.ConfChangeV2 {
 	list := slices.DeleteFunc(slices.Clone(change.GetChanges()), func(c *raftpb.ConfChangeSingle) bool {
-		back := c.GetType() != raftpb.ConfChangeRemoveNode && slices.Contains(ms.givenUp, c.GetNodeId())
+		back := c.GetType() != raftpb.ConfChangeRemoveNode && slices.Contains(ms.lost, c.GetNodeId())
 		return back || c.GetType() != raftpb.ConfChangeAddNode && slices.Contains(voters, c.GetNodeId())
 	})
 	return &raftpb.ConfChangeV2{Transition: change.Transition, Changes: list}
 }
 
-// rest forgets who was given up once that is committed, or has somebody try again.
-func (ms *membership) rest(w *Write, change raftpb.ConfChangeI) {
+// finishRemoval forgets the lost members if change has removed them all. Otherwise the leader proposes
+// their removal again.
+func (ms *membership) finishRemoval(w *Write, change raftpb.ConfChangeI) {
 	gone := map[uint64]bool{}
 	for _, c := range change.AsV2().GetChanges() {
 		gone[c.GetNodeId()] = c.GetType() == raftpb.ConfChangeRemoveNode
 	}
-	whole := len(ms.spare(change.AsV2(), confOf(ms.state).GetVoters()).GetChanges()) == len(gone)
-	ms.buried = 0
-	if !whole || slices.ContainsFunc(ms.givenUp, func(id uint64) bool { return !gone[id] }) {
+	whole := len(ms.forSurvivors(change.AsV2(), confOf(ms.state).GetVoters()).GetChanges()) == len(gone)
+	ms.removalTerm = 0
+	if !whole || slices.ContainsFunc(ms.lost, func(id uint64) bool { return !gone[id] }) {
 		return
 	}
-	ms.givenUp = nil
-	w.Deletes = append(w.Deletes, givenUpKey(ms.conf.Log))
+	ms.lost = nil
+	w.Deletes = append(w.Deletes, lostKey(ms.conf.Log))
 }

@@ -9,25 +9,28 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// raftNode is raft's machine, and what it has told so far. Invariants:
+// raftNode is etcd's RawNode, and what that has reported so far. Only the owning actor uses it. Invariants:
 //
-//   - RawNode is nil exactly while the member goes by solo.
+//   - RawNode is nil exactly while Member.solo is set.
 //   - term and lead are those of the last Ready, so RawNode may be ahead of them within a turn.
 //   - begun, changeAt and uncommitted are of the current leader.
 type raftNode struct {
 	*raft.RawNode
 
 	id         uint64
-	term, lead uint64
-	begun      uint64 // index of the first entry of the term, if it is the leader's, or of what it has begun with
-	applied    uint64 // what has come out
-	newest     uint64 // what raft knows, whether or not it is on disk
-	changeAt   uint64 // index of the last change of members that came into the log under this leader
-	// uncommitted are the bytes that were proposed in this term and have not come
-	// out. Raft's own count would drop a part of a proposal.
+	term, lead uint64 // lead is raft.None while no leader is known
+	// begun is the index of the first entry that this member has appended as the leader; 0 before that,
+	// on a follower, and without a RawNode. Until it is committed, the leader may not know the whole committed log.
+	begun    uint64
+	applied  uint64 // the last index that was put into Output.Committed
+	newest   uint64 // the last index in raft's log, which may not be on disk yet
+	changeAt uint64 // the index of the last membership change that was appended under this leader; 0: none
+	// uncommitted counts the bytes that this leader has proposed and not committed. Raft's own
+	// limit applies to each message, and so could drop the second half of one Propose.
 	uncommitted int
 
-	prop     raftpb.Message  // a proposal, used again
+	// propose reuses these, so that a produced batch costs no allocation of ours.
+	prop     raftpb.Message
 	entries  []raftpb.Entry  // of prop
 	pointers []*raftpb.Entry // to entries
 }
@@ -47,7 +50,7 @@ func (n *raftNode) propose(data [][]byte) error {
 	n.prop.Type, n.prop.From, n.prop.Entries = raftpb.MsgProp.Enum(), &n.id, n.pointers[:len(data)]
 	err := n.Step(&n.prop)
 	for i := range data {
-		n.entries[i].Data = nil
+		n.entries[i].Data = nil // raft has its own copy; an idle group must not keep the request's memory
 	}
 	return err
 }
@@ -61,14 +64,14 @@ func (n *raftNode) stepDownPast(term uint64) {
 	_ = n.Step(&raftpb.Message{Type: raftpb.MsgAppResp.Enum(), From: &n.id, To: &n.id, Term: new(max(n.term, term) + 1), Reject: new(true)})
 }
 
-// stand has a leader that has stepped down be elected again, without waiting for
-// the others to miss it.
+// stand has a leader that has stepped down campaign at once, without waiting for the
+// followers' election timeouts.
 func (n *raftNode) stand() {
 	term := n.BasicStatus().GetTerm()
 	_ = n.Step(&raftpb.Message{Type: raftpb.MsgTimeoutNow.Enum(), From: &n.id, To: &n.id, Term: &term})
 }
 
-// logger passes on what raft warns of. Its everyday remarks are for nobody.
+// logger passes on raft's warnings and errors, and drops its other messages.
 type logger struct{ log *slog.Logger }
 
 func (logger) Debug(...any)          {}
@@ -81,7 +84,7 @@ func (l logger) Warningf(f string, v ...any) { l.say(slog.LevelWarn, fmt.Sprintf
 func (l logger) Error(v ...any)              { l.say(slog.LevelError, fmt.Sprint(v...)) }
 func (l logger) Errorf(f string, v ...any)   { l.say(slog.LevelError, fmt.Sprintf(f, v...)) }
 
-// What raft cannot go on from fails its owner, which starts anew from the disk.
+// A fatal error of raft panics in the owning actor, which restarts from the disk.
 func (logger) Fatal(v ...any)            { panic(fmt.Sprint(v...)) }
 func (logger) Fatalf(f string, v ...any) { panic(fmt.Sprintf(f, v...)) }
 func (logger) Panic(v ...any)            { panic(fmt.Sprint(v...)) }

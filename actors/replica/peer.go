@@ -13,22 +13,27 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// peer is another node. A goroutine sends what has been put meanwhile.
+// peer is the send queue for another node, shared by all Raft groups. Their actors call put, and
+// one goroutine, pump, gives the frames to the network. Messages of one lane keep their order.
+// Any may be dropped, since Raft repeats what is lost.
 type peer struct {
 	x    *Exchange
 	id   uint64
-	wake chan struct{}
+	wake chan struct{} // wakes pump; it holds one signal, so none is lost while pump sends
 
-	linked    atomic.Bool // it is in Exchange.down
+	linked    atomic.Bool // Exchange.down has an entry for the node
 	reconnect reconnect
 
 	fragmenting sync.Mutex // taken before mu
 	reassembly  reassembly
 
-	mu    sync.Mutex
-	lanes [2]outbox
-	full  bool // the network has not taken the last frame of the bulk lane
-	up    bool
+	mu    sync.Mutex // guards the fields below
+	lanes [2]outbox  // by Lane
+	// full stops the bulk lane. It is set before each bulk frame is sent, and cleared when the network has
+	// taken the frame or reports room. Set after a refusal, it could overwrite such a report, and stop
+	// the lane for good.
+	full  bool
+	up    bool // the transport reaches the node
 	known lineageOf
 }
 
@@ -37,8 +42,8 @@ const backlogScale = 4
 
 // outbox is what waits in a lane: frames with room for their heads.
 type outbox struct {
-	chunks []chunk
-	bytes  int // of messages that are not fragmented
+	chunks []chunk // oldest first; only the last one takes more messages
+	bytes  int     // the sum of counted over chunks
 }
 
 // chunk is a frame that waits: whole messages, or a fragment of one.
@@ -55,6 +60,8 @@ func (c *chunk) counted() int {
 	return c.Len() - headBytes
 }
 
+// put encodes m into the last frame of its lane, and reports false if the lane is full. With splice, the
+// frame refers to the data of large entries instead of copying it.
 func (p *peer) put(g Group, m *raftpb.Message, splice bool) bool {
 	lane, size := laneOf(m), sizeOf(m)
 	if size > wholeMax {
@@ -70,11 +77,13 @@ func (p *peer) put(g Group, m *raftpb.Message, splice bool) bool {
 	}
 	p.mu.Lock()
 	o := &p.lanes[lane]
+	// An empty lane takes a message of any size. Otherwise one above the limit could never be sent.
 	if o.bytes > 0 && o.bytes+size > most {
 		p.mu.Unlock()
 		return false
 	}
 	n := len(o.chunks)
+	// A frame does not grow beyond its pooled buffer: that would copy all of it under the lock.
 	if n == 0 || o.chunks[n-1].fragment || o.chunks[n-1].Len()+size > chunkMax || len(o.chunks[n-1].Own)+copied > cap(o.chunks[n-1].Own) {
 		if n > 0 && o.chunks[n-1].Len()+size <= chunkMax { // small messages have filled a frame
 			least *= backlogScale
@@ -96,7 +105,8 @@ func newChunk(size int) chunk {
 	return chunk{Vector: wirebuf.Vector{Own: record.GetBuffer(size)[:headBytes]}}
 }
 
-// nod sends a frame without messages, unless one with some is about to go.
+// nod sends a frame without messages, unless another is queued. Its head describes this node's store, so that
+// the peer can detect an old copy even while all groups are quiescent.
 func (p *peer) nod() {
 	p.mu.Lock()
 	o := &p.lanes[Control]
@@ -109,8 +119,7 @@ func (p *peer) nod() {
 
 func (p *peer) signal() { task.Notify(p.wake) }
 
-// pump sends until the exchange is closed. Those who are about to send, too, go
-// first: what they send comes into the same frame.
+// pump sends frames until the exchange is closed.
 func (p *peer) pump() {
 	for {
 		select {
@@ -118,14 +127,14 @@ func (p *peer) pump() {
 		case <-p.x.stop:
 			return
 		}
-		runtime.Gosched()
+		runtime.Gosched() // lets runnable partitions add their messages to the same frame
 		for p.push() {
 		}
 	}
 }
 
-// push sends a frame, of the control lane if there is one. It reports whether
-// there may be more.
+// push sends one frame, and reports whether there may be more. The control lane goes first: votes and
+// heartbeats that waited behind records would cause elections.
 func (p *peer) push() bool {
 	lane, frame := p.next()
 	if frame.Own == nil {
@@ -134,7 +143,7 @@ func (p *peer) push() bool {
 	if !p.send(lane, &frame.Vector) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.lanes[Bulk].unpop(frame) // the network may have room by now: full tells
+		p.lanes[Bulk].unpop(frame) // only bulk frames are refused; next retries once full is cleared
 		return true
 	}
 	p.x.figures.frames.Add(1)
@@ -151,6 +160,7 @@ func (p *peer) send(lane Lane, frame *wirebuf.Vector) bool {
 	return p.x.net.Send(p.id, lane, frame.Flatten())
 }
 
+// next takes the frame to send, and writes its head. It returns an empty chunk if there is none.
 func (p *peer) next() (Lane, chunk) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -194,7 +204,8 @@ func (o *outbox) unpop(b chunk) {
 	o.chunks = slices.Insert(o.chunks, 0, b)
 }
 
-// forget drops what waits, as the node can or cannot be reached from now on.
+// forget drops the queued frames when the node goes down or comes up. They would hold memory during an
+// outage, and be outdated after it.
 func (p *peer) forget(up bool) {
 	p.reassembly.drop()
 	p.mu.Lock()

@@ -53,7 +53,7 @@ func (hs *handshake) loadDiscarded(reason []byte) {
 	if _, err := fmt.Sscanf(rest, discardedEnd, &end.Index, &end.Term); err == nil {
 		hs.discarded = &end
 	}
-	if hs.conf.Unclean || len(hs.membership.givenUp) > 0 {
+	if hs.conf.Unclean || len(hs.membership.lost) > 0 {
 		hs.forgetDiscarded()
 	}
 }

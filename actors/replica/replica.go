@@ -137,7 +137,7 @@ type Member struct {
 // ticks. One of whose group others were given up is not alone before that is
 // committed: like any new leader it has to find out where its term begins.
 func (m *Member) Alone() bool {
-	return m.membership.alone && m.Leading() && len(m.membership.givenUp) == 0
+	return m.membership.alone && m.Leading() && len(m.membership.lost) == 0
 }
 
 // sole says whether nobody else has a say in the group, as far as a log tells that

@@ -23,7 +23,7 @@ const learnerTicks = 100
 // was not restored has a longer log, or may yet say so. Their leader would make the learner
 // discard it; in the metadata log that deletes every topic created since the backups.
 func (hs *handshake) learnerObjects(best hello) bool {
-	if !hs.restored || len(hs.membership.givenUp) > 0 {
+	if !hs.restored || len(hs.membership.lost) > 0 {
 		return false
 	}
 	return slices.ContainsFunc(hs.members().GetLearners(), func(id uint64) bool {
@@ -58,8 +58,8 @@ func memberKey(log raftstate.Log, suffix ...byte) []byte {
 }
 
 // The key with acceptedSuffix is set when an operator has accepted a loss, or restored the log. That with
-// anewSuffix is set while all that an unclean member has in its log came from others.
-const acceptedSuffix, anewSuffix = 'a', 'n'
+// recreatedSuffix is set while all that an unclean member has in its log came from others.
+const acceptedSuffix, recreatedSuffix = 'a', 'n'
 
 // gapSuffix is that of the offset gap which a restore has chosen; see persistence.Log.Unused.
 const gapSuffix = 'o'
@@ -69,15 +69,15 @@ func Inspect(log raftstate.Log, self uint64) (Stored, error) {
 	var conf raftpb.ConfState
 	v, _, confErr := log.Get(memberKey(log))
 	accepted, _, acceptedErr := log.Get(memberKey(log, acceptedSuffix))
-	_, anew, anewErr := log.Get(memberKey(log, anewSuffix))
-	if err := errors.Join(confErr, acceptedErr, anewErr, proto.Unmarshal(v, &conf)); err != nil {
+	_, recreated, recreatedErr := log.Get(memberKey(log, recreatedSuffix))
+	if err := errors.Join(confErr, acceptedErr, recreatedErr, proto.Unmarshal(v, &conf)); err != nil {
 		return Stored{}, fmt.Errorf("raft state of %s: %w", log.Name(), err)
 	}
 	last, voters := log.LastEntry(), slices.Concat(conf.GetVoters(), conf.GetVotersOutgoing())
 	slices.Sort(voters)
 	return Stored{
 		Term: last.Term, Index: last.Index, Voters: slices.Compact(voters), Learners: conf.GetLearners(),
-		Complete: last.Index > 0 && !anew && isVoter(&conf, self), Restored: slices.Equal(accepted, []byte{acceptedByRestore}),
+		Complete: last.Index > 0 && !recreated && isVoter(&conf, self), Restored: slices.Equal(accepted, []byte{acceptedByRestore}),
 	}, nil
 }
 
@@ -91,14 +91,14 @@ func MarkRestored(log raftstate.Log) *persistence.Write {
 
 // Unmark returns the write that makes a closed member clean.
 func Unmark(log raftstate.Log) *persistence.Write {
-	return &persistence.Write{Deletes: [][]byte{persistence.UncleanKey(log), memberKey(log, acceptedSuffix), memberKey(log, anewSuffix), memberKey(log, gapSuffix)}}
+	return &persistence.Write{Deletes: [][]byte{persistence.UncleanKey(log), memberKey(log, acceptedSuffix), memberKey(log, recreatedSuffix), memberKey(log, gapSuffix)}}
 }
 
 // TakeOver returns the write after which the closed member self is the only voter, as if
-// others had been declared lost. Unlike with GiveUp, it need not have been a member.
+// others had been declared lost. Unlike with DeclareLost, it need not have been a member.
 func TakeOver(log raftstate.Log, self uint64, others []uint64) (*persistence.Write, error) {
 	conf, err := proto.Marshal(&raftpb.ConfState{Voters: []uint64{self}})
 	w := MarkRestored(log)
-	w.Sets = append(w.Sets, persistence.KV{Key: memberKey(log), Value: conf}, persistence.KV{Key: givenUpKey(log), Value: encodeGivenUp(without, others)})
+	w.Sets = append(w.Sets, persistence.KV{Key: memberKey(log), Value: conf}, persistence.KV{Key: lostKey(log), Value: encodeLost(forced, others)})
 	return w, err
 }

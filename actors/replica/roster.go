@@ -13,7 +13,7 @@ import (
 	"github.com/sluicehq/sluice/internal/encoding/wirebuf"
 )
 
-// joined is a member that takes messages.
+// joined is a member's entry in the Exchange. Its functions are called from any goroutine, and must not block.
 type joined struct {
 	deliver   func(*raftpb.Message)
 	pooled    func(*raftpb.Message, *wirebuf.Shared) // see Exchange.JoinPooled

@@ -208,6 +208,6 @@ func (m *Member) commit(msg *raftpb.Message) error {
 	m.answer(msg.GetResponses())
 	m.handshake.cure()
 	m.handshake.unmark(m.loss.skip)
-	m.membership.bury(m.handshake.unclean)
+	m.membership.proposeRemoval(m.handshake.unclean)
 	return nil
 }

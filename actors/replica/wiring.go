@@ -16,10 +16,10 @@ import (
 type env struct {
 	conf   Config
 	state  *raftstate.State
-	rand   *rand.Rand // the member's own chances
+	rand   *rand.Rand // seeded by Config.Seed, so that a simulation repeats
 	node   raftNode
 	out    turnOutput
-	failed error // why the member cannot go on
+	failed error // once it is set, every Turn returns it, and the owner must open the member again
 }
 
 // newMember connects the parts. Each uses only those above it.
@@ -56,7 +56,7 @@ func newMember(c Config, state *raftstate.State) *Member {
 	return m
 }
 
-// Open takes the member up from its log.
+// Open restores a member from its log.
 func Open(c Config) (*Member, error) {
 	state, err := raftstate.Open(c.Log, c.ID, c.Founders)
 	if err != nil {
@@ -88,7 +88,7 @@ func Open(c Config) (*Member, error) {
 	m.loss.recreated = recreated || m.handshake.unclean && last == 0
 	// The members of a log that is filled again are those of its beginning until it gets to where others came.
 	m.leaders.ownLog = soleVoter(confOf(state), c.ID) && !recreated && (last > 0 || !m.handshake.unclean)
-	if m.membership.alone && !c.machine && !m.handshake.unclean && len(m.membership.givenUp) == 0 {
+	if m.membership.alone && !c.machine && !m.handshake.unclean && len(m.membership.lost) == 0 {
 		if ok, err := m.begin(applied); ok || err != nil {
 			return m, err
 		}
@@ -96,7 +96,7 @@ func Open(c Config) (*Member, error) {
 	return m, m.build(&m.storage, applied)
 }
 
-// build makes raft's machine.
+// build creates the RawNode.
 func (m *Member) build(storage raft.Storage, applied uint64) (err error) {
 	m.node.RawNode, err = raft.NewRawNode(&raft.Config{
 		ID: m.conf.ID, Storage: storage, Applied: applied, AsyncStorageWrites: true,

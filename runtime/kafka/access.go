@@ -34,7 +34,7 @@ type checks []check
 // noACL is for the requests that every client may send. A row without checks is refused.
 var noACL = checks{{enforce: func(*request, acl.Operation) kmsg.Response { return nil }}}
 
-// noted returns c with a remark for the reference.
+// noted returns c with a note for the reference.
 func (c check) noted(note string) check {
 	c.note = note
 	return c

@@ -80,13 +80,13 @@ type lastRefusal struct {
 
 // noteRefused takes a batch that walk has refused.
 func (p *produce) noteRefused(t producedTopic, index int32, b record.Batch, refusal error) {
-	if p.request.version >= 13 {
+	if p.request.version >= 13 { // topics are named by id; the key must equal that of keepOrder
 		t.name = ""
 	}
 	_ = p.request.conn.retries.step(retryKey{topic: t.name, topicID: t.id, partition: index}, b, refusal) // it is refused anyway
 }
 
-// keepOrder is step for a batch that prepare has judged.
+// keepOrder is step for a batch that prepare has validated.
 func (p *produce) keepOrder(w *producer.Write, refusal error) error {
 	retries := &p.request.conn.retries
 	if refusal == nil && len(*retries) == 0 {
@@ -121,6 +121,7 @@ func (a *awaitedRetries) step(key retryKey, b record.Batch, refusal error) error
 		code = kerr.OutOfOrderSequenceNumber.Code
 	}
 	resent := code == kerr.OutOfOrderSequenceNumber.Code || kerr.IsRetriable(kerr.ErrorForCode(code))
+	// After a final error the client sends no retry, so the next batch must not wait for one.
 	if resent && len(*a) < retriesMax {
 		if *a == nil {
 			*a = awaitedRetries{}

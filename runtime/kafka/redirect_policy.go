@@ -47,7 +47,7 @@ func (p absentPeer) down(presume, wasFrozen bool) bool {
 }
 
 // redirectPolicy decides, for one period of isolation, whether clients may be served elsewhere.
-// In doubt they may: a client that stays with a node that is cut off never learns of new leaders.
+// If that is unknown, they may: a client that stays with a node that is cut off never learns of new leaders.
 type redirectPolicy struct {
 	began  time.Time
 	keptAt time.Time      // when there last was nowhere to go; zero: never

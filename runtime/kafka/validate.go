@@ -46,6 +46,7 @@ func (p *produce) prepare(w *producer.Write, flush func()) error {
 		return fmt.Errorf("%w: %d bytes, %d are allowed", partition.ErrTooLarge, len(b), config.MaxMessageBytes)
 	}
 	rewrite := config.Compression.Rewrites(b)
+	// Recompression needs the records' size, and the schema rules their ids, so both scan in any case.
 	if h.skipValidation && !rewrite && !config.Schemas.On() {
 		return nil
 	}
@@ -101,6 +102,8 @@ func (p *produce) recompress(w *producer.Write, config *partition.Config, plain 
 	room := min(config.MaxMessageBytes, record.HeaderSize+plain+plain/5+256)
 	lease := p.handler.memory.recompressed.Lease()
 	if !lease.Try(int64(room)) {
+		// The request's earlier batches release their leases only once they are appended. Waiting
+		// without sending them could deadlock.
 		flush()
 		if !lease.Wait(int64(room), c.gone) {
 			return net.ErrClosed

@@ -34,11 +34,13 @@ var directBackoff = backoff.Policy{Min: time.Second, Max: time.Minute}
 
 // directConn is a direct connection to a peer.
 type directConn struct {
+	// frames wait for sendDirect, which alone writes to conn. The bulk lane's window bounds them.
 	frames *queue[wirebuf.Vector]
-	abort  context.CancelCauseFunc
+	abort  context.CancelCauseFunc // ends the connection from any goroutine, also during a write
 	conn   net.Conn
 
-	// The peer's position in the lane, and since when; under Transport.mu.
+	// read is how far the peer has acknowledged the bulk lane, and since is when that last changed or the
+	// lane was idle. checkDirect owns both, under Transport.mu.
 	read  uint64
 	since int64
 }
@@ -62,10 +64,12 @@ func (t *Transport) newAcceptor(routes server.ClusterOpts, arrive arrival) *dire
 // Further calls in that session only update where it is.
 func (t *Transport) connectDirect(node int32, addresses []string, serverID string) {
 	p := (*t.peers.Load())[node]
+	// A relayed peer gets none: its link is broken, and would lose the records that the relay delivers.
 	if t.o.Lines == NoLines || p == nil || !p.up.Load() || t.router.hop(node) != node {
 		return
 	}
 	password, _ := t.o.routeLogin().Password()
+	// Announcements repeat every second. Only the first of a session starts the goroutine.
 	if p.target.Swap(&direct.Target{Addresses: addresses, ServerID: serverID, Password: password, TLS: t.o.TLS}) != nil {
 		return
 	}
@@ -73,7 +77,7 @@ func (t *Transport) connectDirect(node int32, addresses []string, serverID strin
 		for failures := 0; ; failures++ {
 			began := time.Now()
 			err := t.sendDirect(p)
-			if time.Since(began) > directBackoff.Max {
+			if time.Since(began) > directBackoff.Max { // the connection has worked, so redial soon
 				failures = 0
 			}
 			if directBackoff.Wait(p.ctx, failures) != nil {
@@ -97,14 +101,15 @@ func (t *Transport) sendDirect(p *peer) error {
 	c := &directConn{frames: newQueue[wirebuf.Vector](), abort: abort, conn: sender.Conn(), since: t.now()}
 	p.direct.Store(c)
 	context.AfterFunc(ctx, task.Guard(t.crashed, func() {
-		p.direct.CompareAndSwap(c, nil)
+		p.direct.CompareAndSwap(c, nil) // this may run late, and must not remove the next connection
 		c.frames.close()
 		sender.Close()
 	}))
+	// Without a reader, a closed connection would be noticed only by a write, whose frames are lost.
 	t.keep(func() { abort(sender.Wait()) })
 	for frames := range c.frames.all() {
 		if err := sender.Write(frames); err != nil {
-			abort(err)
+			abort(err) // the loop goes on until the queue is closed, so that Write releases every buffer
 		}
 	}
 	return context.Cause(ctx)

@@ -32,7 +32,7 @@ var errConnecting = errors.New("no answer yet")
 
 // external is the carrier over NATS servers that somebody else runs. It outlasts every
 // outage: the client library reconnects a link that was once up, and run replaces a link
-// that never came up or that the library gave up.
+// that never came up or that the library closed for good.
 type external struct {
 	o      Options
 	t      *Transport
@@ -136,7 +136,7 @@ func (e *external) run(ctx context.Context, first chan<- error) {
 	}
 }
 
-// hold returns when ctx ends or the client library has given l up.
+// hold returns when ctx ends or the client library has closed l for good.
 func (e *external) hold(ctx context.Context, l *link) {
 	remind := time.NewTicker(outageLogEvery)
 	defer remind.Stop()
@@ -160,7 +160,7 @@ func (e *external) logOutage() {
 	}
 }
 
-// misconfigured reports whether err blames this node's URL, credentials or TLS settings.
+// misconfigured reports whether err is caused by this node's URL, credentials or TLS settings.
 func misconfigured(err error) bool {
 	var certificate *tls.CertificateVerificationError
 	var address *net.AddrError

@@ -11,7 +11,7 @@ import (
 
 // OutOfBand carries small messages between nodes without a session, and past the Filter.
 // It lets an injected partition be inspected and healed. Messages may be lost, and are
-// authenticated as hellos are.
+// authenticated as heartbeats are.
 type OutOfBand struct {
 	t *Transport
 
@@ -30,7 +30,7 @@ type outOfBandPeer struct {
 // OutOfBand returns the channel that no Filter acts on.
 func (t *Transport) OutOfBand() *OutOfBand { return &t.outOfBand }
 
-// Peers are the other nodes, by number. Up means that their hellos reach this node,
+// Peers are the other nodes, by number. Up means that their heartbeats reach this node,
 // whether or not the Filter then drops them.
 func (o *OutOfBand) Peers() []Peer {
 	o.mu.Lock()
@@ -68,7 +68,7 @@ func (o *OutOfBand) code(r trailer, payload []byte) []byte {
 	return o.t.code(r, append(binary.LittleEndian.AppendUint64([]byte("out of band"), r.to), payload...))
 }
 
-// observe notes the sender of a hello. The session's own checks report a bad one.
+// observe notes the sender of a heartbeat. The session's own checks report a bad one.
 func (o *OutOfBand) observe(r trailer, payload []byte) {
 	t := o.t
 	g, err := readGreeting(payload)

@@ -60,7 +60,7 @@ func (r *router) step() {
 	r.t.hasten()
 }
 
-// hear takes the links in a hello, and reports whether there is a path to its sender.
+// hear takes the links in a heartbeat, and reports whether there is a path to its sender.
 func (r *router) hear(from trailer, g greeting) bool {
 	if r.table.Hear(paths.Heartbeat{Node: from.from, Incarnation: from.incarnation, Links: readLinks(g.hears)}) {
 		r.t.hasten()
@@ -79,7 +79,7 @@ func (r *router) arrived(lane Lane, from trailer, size int) {
 	}
 }
 
-// ping tests the lanes that hellos do not.
+// ping tests the lanes that heartbeats do not.
 func (r *router) ping(pings []paths.Ping) {
 	t := r.t
 	from := trailer{cluster: t.cluster.Load(), incarnation: t.o.Incarnation, from: t.o.Node, kind: ping}
@@ -101,7 +101,7 @@ var padding = func() (b [jumboBytes]byte) {
 	return b
 }()
 
-// broadcast sends a hello on every link, and through the relays.
+// broadcast sends a heartbeat on every link, and through the relays.
 func (r *router) broadcast(frame []byte) {
 	for node, hop := range *r.hops.Load() {
 		if hop != node {
@@ -120,7 +120,7 @@ func (r *router) route(p parcel) parcel {
 	if inner, _, _ := split(p.data); !inner.kind.relayable() {
 		return p
 	}
-	relay := (*r.t.peers.Load())[hop] // its hello has made it a peer
+	relay := (*r.t.peers.Load())[hop] // its heartbeat has made it a peer
 	return parcel{hop, r.t.stamp(relay, p.data, relayed, uint64(p.to)), p.pooled}
 }
 
@@ -172,7 +172,7 @@ func (t *Transport) BrokenLinks() (problems []string) {
 	return problems
 }
 
-// A hello lists its sender's links among the nodes that it hears, under ids that no node has.
+// A heartbeat lists its sender's links among the nodes that it hears, under ids that no node has.
 // Id 0 says that they are listed. A node that is heard has a link
 // that relays, unless an entry with its id negated gives the lanes on which it is received.
 

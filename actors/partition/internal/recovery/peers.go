@@ -150,7 +150,7 @@ func (p *Peers) askPeers(log *persistence.Log, request *raftpb.Message, good fun
 				}
 			case <-again:
 				again = nil
-			case <-p.Life.Done():
+			case <-p.Ctx.Done():
 				return nil, errNoAnswer
 			}
 		}
@@ -267,7 +267,7 @@ func (p *Peers) verify(log *persistence.Log) {
 		defer p.mu.Unlock()
 		p.verifying, p.verifiedAt = false, at
 	}()
-	if verifications.Acquire(p.Life) != nil {
+	if verifications.Acquire(p.Ctx) != nil {
 		return
 	}
 	defer verifications.Release()
@@ -280,7 +280,7 @@ func (p *Peers) verify(log *persistence.Log) {
 	}) == nil
 	for from, end := log.Start(), log.Next(); from < end; {
 		next, _, err := log.Scrub(from, end, readChunk)
-		if p.Life.Err() != nil || next <= from {
+		if p.Ctx.Err() != nil || next <= from {
 			return
 		}
 		from, whole = next, whole && err == nil

@@ -133,7 +133,7 @@ func (p *Refiller) EndOutage(o *Outage) {
 	refills, attempt := p.Send != nil && p.Room != nil, 0
 	jittered := func(wait time.Duration) time.Time { return time.Now().Add(wait + rand.N(wait/4)) }
 	due := jittered(offlineGrace)
-	for backoff.Sleep(p.Life, reopenEvery) {
+	for backoff.Sleep(p.Ctx, reopenEvery) {
 		over := p.Store.ReopenLog(o.log) == nil
 		o.reopened.Store(over)
 		if !over && refills && time.Now().After(due) {
@@ -170,7 +170,7 @@ func (p *Refiller) renewOffline(o *Outage) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(p.Life, renewWait)
+	ctx, cancel := context.WithTimeout(p.Ctx, renewWait)
 	defer cancel()
 	if err := renewals.Acquire(ctx); err != nil {
 		return err

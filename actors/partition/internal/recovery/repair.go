@@ -27,7 +27,7 @@ type Env struct {
 	ID      view.ID
 	Node    uint64
 	Logger  *slog.Logger
-	Life    context.Context // ends with the partition
+	Ctx     context.Context // ends with the partition
 	Replica interface {
 		Size() int64
 		LeaderEpoch() int32
@@ -160,7 +160,7 @@ func (p *Repairer) repair(d *damage) {
 			d.running = false
 		}
 	}()
-	for attempt := 0; p.Life.Err() == nil && p.damage.Load() == d; attempt++ {
+	for attempt := 0; p.Ctx.Err() == nil && p.damage.Load() == d; attempt++ {
 		err := p.patchAll(d)
 		if done, err = d.finish(err); done {
 			p.Logger.Info("replica has no damage left", "partition", p.ID.String())
@@ -176,7 +176,7 @@ func (p *Repairer) repair(d *damage) {
 		} else if d.fail(fmt.Sprintf("%v; %v", err, refused)) {
 			p.Logger.Warn("cannot repair the replica yet; retrying", "partition", p.ID.String(), "err", err, "why", refused)
 		}
-		backoff.Sleep(p.Life, repairBackoff.Delay(attempt))
+		backoff.Sleep(p.Ctx, repairBackoff.Delay(attempt))
 	}
 }
 

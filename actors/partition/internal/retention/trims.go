@@ -65,7 +65,7 @@ type Trims struct {
 	limit retentionLimit
 }
 
-// trim is a wish to begin the log at to that waits.
+// trim is a pending request to move the log start to the offset to.
 type trim struct {
 	to   record.Offset
 	done func(record.Offset, error)
@@ -142,7 +142,7 @@ func (r *Trims) Answer(err error) {
 	clear(all[len(r.trims):])
 }
 
-// Drop answers those of whose wish nobody knows what becomes of it.
+// Drop fails the pending requests. Their outcome is unknown: the trims may still commit.
 func (r *Trims) Drop(why error) {
 	if len(r.trims) > 0 {
 		r.Answer(fmt.Errorf("trim %s: %w", r.View.ID, why))

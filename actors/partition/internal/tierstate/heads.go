@@ -23,7 +23,7 @@ type Log interface {
 	Entries(from record.Offset, fn func(persistence.Entry) bool) error
 }
 
-// Heads changes the State by the entries of the log, and proposes new ones. It lasts for one life of the actor.
+// Heads changes the State by the entries of the log, and proposes new ones. A restart of the actor replaces it.
 //
 //   - A leader proposes a new Head only when it has applied the entries of all earlier leaders.
 //   - A new Head brings no deleted record back, and leaves no gap between the tier and the local log.

@@ -30,9 +30,11 @@ type Acceptor struct {
 	Refused func(from net.Addr, err error)
 	Owner   task.Owner
 
-	mu      sync.Mutex
-	sockets map[net.Conn]net.Conn // to itself, or to TLS over it
-	closed  bool
+	mu sync.Mutex // guards sockets and closed
+	// sockets maps each open socket to the connection that is read: itself, or TLS over it. Close
+	// uses the socket, since closing TLS may wait for the peer.
+	sockets map[net.Conn]net.Conn
+	closed  bool // no reader starts once it is set, so that Close can wait for all
 	readers sync.WaitGroup
 }
 

@@ -51,9 +51,9 @@ type Target struct {
 
 // Sender is the end that publishes. One goroutine may write.
 type Sender struct {
-	socket, conn net.Conn // conn is socket, or TLS over it
-	lines        []byte
-	vector       net.Buffers
+	socket, conn net.Conn      // conn is socket, or TLS over it
+	lines        []byte        // the PUB lines of one Write; reused
+	vector       net.Buffers   // the slices of one Write; reused
 	joined       *bufio.Writer // for TLS, which would make a record of each slice
 }
 
@@ -140,7 +140,7 @@ func (s *Sender) Write(frames []wirebuf.Vector) error {
 		s.vector = append(f.AppendTo(append(s.vector, s.lines[from:])), s.lines[len(s.lines)-len(crlf):])
 	}
 	err := s.write(s.vector)
-	clear(s.vector)
+	clear(s.vector) // or an idle connection would keep the last batches from being collected
 	for i := range frames {
 		record.PutBuffer(frames[i].Own)
 	}
@@ -175,6 +175,7 @@ func readFrame(r *bufio.Reader, limit int) ([]byte, error) {
 	}
 	digits, isPub := bytes.CutPrefix(bytes.TrimSuffix(line, []byte(crlf)), []byte(pub))
 	size, err := strconv.Atoi(string(digits))
+	// The size is checked before the buffer is taken: the sender must not choose how much is allocated.
 	if !isPub || err != nil || size < 0 || size > limit {
 		return nil, fmt.Errorf("%w: %.40q is not a PUB of at most %d bytes", ErrProtocol, line, limit)
 	}
