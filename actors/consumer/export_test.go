@@ -1,6 +1,6 @@
 package consumer
 
-import "github.com/sluicehq/sluice/actors/internal/serial"
+import "github.com/sluicehq/sluice/internal/testing/serial"
 
 // Start begins a fetch without an actor. It answers true when there is something to read
 // already, or nothing to wait for; else ready is called once when there is, when the time is over or

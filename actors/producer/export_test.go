@@ -3,7 +3,7 @@ package producer
 import (
 	"slices"
 
-	"github.com/sluicehq/sluice/actors/internal/serial"
+	"github.com/sluicehq/sluice/internal/testing/serial"
 )
 
 // Producer orders and appends batches as the actor does, for tests without an
