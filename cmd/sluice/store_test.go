@@ -54,7 +54,7 @@ func TestCheckTellsAWholeStoreFromADamagedOneAndRepairNeedsConsent(t *testing.T)
 		t.Fatalf("a damaged store: exit %d, want %d; %s", code, cli.ExitDisk, &errs)
 	}
 	var r datadir.ReportJSON
-	if err := json.Unmarshal(out.Bytes(), &r); err != nil || len(r.Doubts) == 0 {
+	if err := json.Unmarshal(out.Bytes(), &r); err != nil || len(r.PossiblyLost) == 0 {
 		t.Errorf("got %s, %v; want what is in doubt", &out, err)
 	}
 	if code := run([]string{"repair", dir}, &out, &errs); code != cli.ExitDisk {

@@ -57,7 +57,7 @@ func (a ActorNode) Find(path string) (ActorNode, bool) {
 
 // ActorClient is the Kafka client that a producer or consumer actor serves.
 type ActorClient struct {
-	ID         string   `json:"id"`   // client.id, cut to 128 bytes
+	ID         string   `json:"id"`   // client.id, truncated to 128 bytes
 	Peer       string   `json:"peer"` // host:port, or the path of a source, channel or sink of this node
 	Topics     []string `json:"topics,omitempty"`
 	MoreTopics bool     `json:"moreTopics,omitempty"` // Topics is incomplete
@@ -81,7 +81,7 @@ func (c *Client) InspectActor(ctx context.Context, path string) (ActorNode, erro
 	return get[ActorNode](ctx, c, "/api/v1/actor?path="+url.QueryEscape(path))
 }
 
-// RestartActor makes the actor at path start anew.
+// RestartActor restarts the actor at path.
 func (c *Client) RestartActor(ctx context.Context, path string) error {
 	return c.command(ctx, "/api/v1/actor/restart", Named{path})
 }

@@ -48,7 +48,7 @@ type Unfence struct {
 	Force bool `json:"force,omitempty"`
 }
 
-// Drain has a node hand over what it leads; see DrainNode.
+// Drain has a node transfer its leaderships; see DrainNode.
 func (c *Client) Drain(ctx context.Context, d DrainNode) error {
 	return c.command(ctx, "/api/v1/cluster/drain", d)
 }

@@ -73,7 +73,7 @@ type DeadLetter struct {
 	Body          []byte            `json:"body,omitempty"`
 	BodyBytes     int               `json:"bodyBytes"`
 	Schema        *schema.Decoding  `json:"schema,omitempty"`
-	Decoded       string            `json:"decoded,omitempty"` // the body as JSON, cut like Body
+	Decoded       string            `json:"decoded,omitempty"` // the body as JSON, truncated like Body
 	// Withheld says that the event is left out, since it has not passed its source's masking.
 	Withheld bool `json:"withheld,omitempty"`
 }

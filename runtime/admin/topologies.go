@@ -73,7 +73,7 @@ func (c *Client) ScaleSink(ctx context.Context, s Sinks) error {
 	return c.command(ctx, "/api/v1/scale/sink", s)
 }
 
-// Rollback deploys an earlier version anew, and says as which one.
+// Rollback deploys an earlier version again, and says as which one.
 func (c *Client) Rollback(ctx context.Context, b Back) (deploy.Version, error) {
 	return post[deploy.Version](ctx, c, "/api/v1/topology/rollback", b)
 }

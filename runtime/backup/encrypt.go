@@ -34,7 +34,7 @@ func newStoredHeader(h Header, c *encryption.Cipher) storedHeader {
 }
 
 // streamCipher binds each record to the header, to its kind and to its number. The end
-// record is sealed too, so a backup cannot be cut, reordered or mixed with another.
+// record is sealed too, so a backup cannot be truncated, reordered or mixed with another.
 type streamCipher struct {
 	cipher *encryption.Cipher
 	header [sha256.Size]byte

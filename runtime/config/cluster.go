@@ -115,7 +115,7 @@ func bootstrap(n *Node, v string) error {
 	return nil
 }
 
-// clusterDirect also takes "any" and a port, which earlier releases needed. Both mean on.
+// clusterDirect takes on and off. "any" and a port number also mean on.
 func clusterDirect(n *Node, v string) error {
 	switch v {
 	case "on", "true":

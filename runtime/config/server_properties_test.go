@@ -110,7 +110,7 @@ func TestAServerPropertiesYieldsToOtherConfigsAndNamesItsLines(t *testing.T) {
 	if from := origins["num-partitions"].From; !strings.HasSuffix(from, "s.properties:4") {
 		t.Errorf("num-partitions comes from %s, want line 4", from)
 	}
-	remarks := strings.Join(n.ServerProperties.Remarks(), "\n")
+	remarks := strings.Join(n.ServerProperties.Warnings(), "\n")
 	for _, want := range []string{"no effect here: num.io.threads, metric.reporters, ssl.keystore.location", "unclean.leader.election.enable is always false", `did you mean "log.retention.hours"`} {
 		if !strings.Contains(remarks, want) || strings.Count(remarks, "num.io.threads") != 1 {
 			t.Errorf("the remarks lack %q, or repeat a key:\n%s", want, remarks)
@@ -179,7 +179,7 @@ func TestConfigProvidersFillInSecrets(t *testing.T) {
 	if got := n.Kafka.Configs["ssl.key.password"]; err != nil || got != "hunter2-file hunter2-dir\nhunter2-env ${not:one}" {
 		t.Fatalf("got %q, %v", got, err)
 	}
-	if shown := fmt.Sprint(origins, n.ServerProperties.Remarks(), string(n.ServerProperties.Source(""))); strings.Contains(shown, "hunter2") {
+	if shown := fmt.Sprint(origins, n.ServerProperties.Warnings(), string(n.ServerProperties.Source(""))); strings.Contains(shown, "hunter2") {
 		t.Errorf("a secret is shown: %s", shown)
 	}
 	for reference, want := range (words{
@@ -250,7 +250,7 @@ func TestOnlyAnUnconfiguredImageHasKafkasDefaults(t *testing.T) {
 
 func TestAListenerStartsWithoutTheMechanismsThatVerifyNobody(t *testing.T) {
 	n, _, err := readProperties(t, "listeners=SASL_SSL://:1\nsasl.enabled.mechanisms=GSSAPI,PLAIN,OAUTHBEARER", nil)
-	offered, said := n.Kafka.Configs["listener.name.sasl_ssl.sasl.enabled.mechanisms"], fmt.Sprint(n.ServerProperties.Remarks())
+	offered, said := n.Kafka.Configs["listener.name.sasl_ssl.sasl.enabled.mechanisms"], fmt.Sprint(n.ServerProperties.Warnings())
 	if err != nil || offered != "PLAIN" || !strings.Contains(said, "does not offer OAUTHBEARER") {
 		t.Errorf("it offers %q and says %s, %v; want PLAIN and a warning", offered, said, err)
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/sluicehq/sluice/topologies/load"
 )
 
-// LoadOptions say how Load judges a definition.
+// LoadOptions say how Load validates a definition.
 type LoadOptions struct {
 	// AllowExec is config.Node.AllowExec. With it, config filters run their commands
 	// while the definition is read.
@@ -80,7 +80,7 @@ func (l loader) load(d deploy.Definition) (*topologies.Topology, []topologies.Fa
 	faults = append(faults, declared.Check(t.Schemas)...)
 	topologies.SortFaults(faults)
 	if !l.inspect {
-		faults = l.judgeCommands(faults)
+		faults = l.validateCommands(faults)
 	}
 	if d.Name != "" {
 		t.Name = d.Name
@@ -94,8 +94,8 @@ func (l loader) load(d deploy.Definition) (*topologies.Topology, []topologies.Fa
 // runsCommand is the code of the note that a source runs a command.
 const runsCommand = "SL0333"
 
-// judgeCommands drops those notes where commands are allowed, and else makes them errors.
-func (l loader) judgeCommands(faults []topologies.Fault) []topologies.Fault {
+// validateCommands drops those notes where commands are allowed, and else makes them errors.
+func (l loader) validateCommands(faults []topologies.Fault) []topologies.Fault {
 	faults = slices.DeleteFunc(faults, func(f topologies.Fault) bool { return l.allowExec && f.Code == runsCommand })
 	for i := range faults {
 		if faults[i].Code == runsCommand {

@@ -16,7 +16,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/node"
 )
 
-// CheckServerProperties judges the Apache Kafka file that in names as a start would,
+// CheckServerProperties validates the Apache Kafka file that in names as a start would,
 // without creating anything or opening a connection. What depends on the machine or on
 // further flags is a warning. The error is for a file that cannot be read.
 func CheckServerProperties(in config.Input) (*config.ServerProperties, error) {
@@ -74,7 +74,7 @@ func checkDataDirectory(c config.Node) error {
 // announce tells at each start how the settings differ from what they may suggest.
 func (d *Daemon) announce() {
 	c := d.o.Config
-	for _, line := range slices.Concat(c.ServerProperties.Remarks(), d.unreadVariables(), exposures(c), securityWarnings(c)) {
+	for _, line := range slices.Concat(c.ServerProperties.Warnings(), d.unreadVariables(), exposures(c), securityWarnings(c)) {
 		d.out.warn("%s", line)
 	}
 	if c.InsecurePublic {

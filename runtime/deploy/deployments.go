@@ -147,7 +147,7 @@ func (d *Deployments) Plan(def Definition) (topologies.Plan, []topologies.Fault,
 		return topologies.Plan{}, faults, err
 	}
 	previous, _ := d.get(t.Name)
-	faults = newRemarks(faults, def, previous.def)
+	faults = newWarnings(faults, def, previous.def)
 	if d.registry != nil {
 		_, old := d.before(t.Name)
 		plan, err := d.registry.Plan(old, t)

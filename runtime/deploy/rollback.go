@@ -24,7 +24,7 @@ type RolledBack struct {
 	Rollout int `json:"rollout,omitempty"`
 }
 
-// Rollback deploys an earlier version of a definition anew; 0 is the one before
+// Rollback deploys an earlier version of a definition again; 0 is the one before
 // the current one, not counting failed deployments.
 func (d *Deployments) Rollback(ctx context.Context, name string, version int) (as int, err error) {
 	back, err := d.Revert(ctx, name, version, Options{})

@@ -39,7 +39,7 @@ func (d *Deployments) Apply(ctx context.Context, def Definition, o Options) (pla
 	switch {
 	case o.IfRevision != "":
 		plan, faults, err = d.deployOver(ctx, def, o)
-		return plan, newRemarks(faults, def, previous.def), err
+		return plan, newWarnings(faults, def, previous.def), err
 	case d.registry != nil:
 		plan, faults, err = d.commit(ctx, def, d.registry.Commit, o)
 	default:
@@ -50,7 +50,7 @@ func (d *Deployments) Apply(ctx context.Context, def Definition, o Options) (pla
 	if err != nil {
 		d.refused(def.Name, err)
 	}
-	return plan, newRemarks(faults, def, previous.def), err
+	return plan, newWarnings(faults, def, previous.def), err
 }
 
 type commitFunc func(ctx context.Context, t *topologies.Topology, text string) (version int, err error)

@@ -184,7 +184,7 @@ func (s *session) complete(id sasl.Identity) error {
 	}
 	e := s.event()
 	e.OK = true
-	e.Detail = cmp.Or(e.Detail, id.Remark)
+	e.Detail = cmp.Or(e.Detail, id.AuditDetail)
 	s.conn.server.o.Audit.Record(e)
 	s.listener.Stats.Succeeded.Add(1)
 	if again {

@@ -186,7 +186,7 @@ func TestAGSSAPITokenNeedsNoHandshake(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const token = "\x60sarama-user"
 		s := startSASL(t, 0)
-		s.o.SASL.Offers[1].Mechanism = saidMechanism{name: "GSSAPI", id: sasl.Identity{Remark: "an id is not granted"}}
+		s.o.SASL.Offers[1].Mechanism = saidMechanism{name: "GSSAPI", id: sasl.Identity{AuditDetail: "an id is not granted"}}
 		for _, versionsFirst := range []bool{false, true} {
 			c := s.connect()
 			if versionsFirst {

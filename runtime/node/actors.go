@@ -35,7 +35,7 @@ func (v actorView) ActorTree() admin.ActorNode {
 	return root
 }
 
-// parentOf is the agent of a part ("agent/a1" of "agent/a1/sink/k1"), or the
+// parentOf is the agent of a component ("agent/a1" of "agent/a1/sink/k1"), or the
 // broker.
 func parentOf(path string) string {
 	if strings.HasPrefix(path, "broker/") {

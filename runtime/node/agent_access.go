@@ -118,19 +118,19 @@ func (a *agentAccess) dial(node int32, address string, loops bool) net.Conn {
 	client, end := inprocess.Pipe()
 	label := new(inprocess.Label)
 	a.tunnel.Join(end, node, func() []byte {
-		greeting, _ := json.Marshal(label.Identity()) // strings always encode
-		return greeting
+		preamble, _ := json.Marshal(label.Identity()) // strings always encode
+		return preamble
 	})
 	return tunneled{client, label}
 }
 
 // accept serves a client in the process of another node, as who that node says it is.
-func (a *agentAccess) accept(from int32, greeting []byte) net.Conn {
-	if string(greeting) == peerhttp.Greeting {
+func (a *agentAccess) accept(from int32, preamble []byte) net.Conn {
+	if string(preamble) == peerhttp.Preamble {
 		return a.kafka.Peers.Accept()
 	}
 	id, server := inprocess.Identity{Origin: from}, a.serverForPeers()
-	if server == nil || json.Unmarshal(bytes.TrimPrefix(greeting, []byte(callerGreeting)), &id) != nil {
+	if server == nil || json.Unmarshal(bytes.TrimPrefix(preamble, []byte(callerPreamble)), &id) != nil {
 		return nil
 	}
 	server.SetAutoCreate(a.kafka.autoCreate.Load())
@@ -217,7 +217,7 @@ func (ks *kafkaService) newPeers() *peerhttp.Network {
 		Members: ks.cluster.members,
 		// Only a node with a broker has other members, and by then it has a tunnel.
 		Join: func(conn net.Conn, to int32) {
-			ks.agentAccess.tunnel.Join(conn, to, func() []byte { return []byte(peerhttp.Greeting) })
+			ks.agentAccess.tunnel.Join(conn, to, func() []byte { return []byte(peerhttp.Preamble) })
 		},
 	})
 }

@@ -17,9 +17,9 @@ const absentWait = 10 * time.Second
 // bootstrapGate keeps an empty node from creating a cluster while a peer that may have one has not
 // answered. A first start and a lost disk look alike until then. The zero value never waits.
 type bootstrapGate struct {
-	// founders are the names in --bootstrap.
-	founders []string
-	// routes are the addresses of other nodes. They name the peers of a sole founder.
+	// voters are the names in --bootstrap.
+	voters []string
+	// routes are the addresses of other nodes. They name the peers of a sole bootstrap voter.
 	routes []string
 	expect int
 	// controllerOnly: there are brokers, which have the metadata too, and which no setting names.
@@ -27,8 +27,8 @@ type bootstrapGate struct {
 }
 
 func newBootstrapGate(c config.Cluster) bootstrapGate {
-	g := bootstrapGate{founders: c.Bootstrap, expect: int(c.Expect), controllerOnly: c.ControllerOnly}
-	if len(g.founders) == 1 {
+	g := bootstrapGate{voters: c.Bootstrap, expect: int(c.Expect), controllerOnly: c.ControllerOnly}
+	if len(g.voters) == 1 {
 		g.routes = otherRoutes(c)
 	}
 	return g
@@ -54,7 +54,7 @@ func (g bootstrapGate) absent(v peerView) (count int, who string) {
 	if count = len(g.routes) - v.routed; count > 0 {
 		return count, fmt.Sprintf("%d of the nodes at %s", count, strings.Join(g.routes, ", "))
 	}
-	names := slices.DeleteFunc(slices.Clone(g.founders), func(name string) bool {
+	names := slices.DeleteFunc(slices.Clone(g.voters), func(name string) bool {
 		id, _ := config.NumberOf(name)
 		return slices.Contains(v.connected, id)
 	})
@@ -69,14 +69,14 @@ func (g bootstrapGate) step(v peerView) (waits bool, why string) {
 			"Only if no cluster exists yet, start this node once with --bootstrap-expect %d (SLUICE_BOOTSTRAP_EXPECT)"
 		optional = waiting + "After %v it may create a new cluster without them; --bootstrap-expect rules that out"
 	)
-	named := len(g.founders) + len(g.routes)
+	named := len(g.voters) + len(g.routes)
 	absent, who := g.absent(v)
 	answered := named - absent
 	switch {
-	case len(g.founders) == 0:
+	case len(g.voters) == 0:
 		return false, ""
-	case v.founded: // it joins, and the broker needs to know which founders are members
-		return len(g.founders) > 1 && absent > 0 && v.waited < peersWait, ""
+	case v.inCluster: // it joins, and the broker needs to know which bootstrap voters are members
+		return len(g.voters) > 1 && absent > 0 && v.waited < peersWait, ""
 	case g.expect <= named && answered < g.expect: // another empty node is no substitute for a named one
 		return true, fmt.Sprintf(required, who, answered)
 	case len(v.connected) < g.expect:

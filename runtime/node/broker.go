@@ -158,7 +158,7 @@ func (ks *kafkaService) startAlone(ctx context.Context) (*broker.Broker, error) 
 	env.ForeignPeers = ks.cluster.foreignPeers
 	env.AddressCurrent = ks.cluster.addressCheck()
 	env.Founded = ks.cluster.meeting.transport.Founded
-	env.Unled = ks.cluster.unled.Store
+	env.Unled = ks.cluster.noController.Store
 	env.Refused = func(err error) { ks.cluster.refusal.Store(&err) }
 	c := ks.env.Config.Cluster
 	env.Others = len(c.Routes) > 0 || c.URL != "" || !strings.HasSuffix(c.Listen, ":0") // others may dial a fixed port

@@ -32,7 +32,7 @@ func (ca clusterAdmin) Cluster() (admin.ClusterStatus, error) {
 	}
 	image := b.Catalog.Controller().Image()
 	s := admin.ClusterStatus{
-		ID: image.ClusterID, Asked: ca.env.Config.Name, Controller: b.Leaders.ControllerNode(), Headless: ca.cluster.headless(), Epoch: int64(image.Epoch),
+		ID: image.ClusterID, Asked: ca.env.Config.Name, Controller: b.Leaders.ControllerNode(), Headless: ca.cluster.whyNoController(), Epoch: int64(image.Epoch),
 		Topics: len(image.Topics()), Partitions: image.Partitions(), Leaderless: []string{}, Behind: []string{}, Moves: []admin.Move{},
 		Failed: firstFailed(b.Watchdog.Problems(b.Catalog.Node())), ThrottleBytesPerSecond: image.ReassignmentThrottle(),
 		ClusterVersion: int(image.Version()), Generation: image.Lineage().Current(), Fence: image.Fence(), NoLease: ca.cluster.fencedOff() != "",

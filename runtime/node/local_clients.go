@@ -44,9 +44,9 @@ func servesAnonymous(k config.Kafka) (local, remote bool) {
 	return local, remote
 }
 
-// callerGreeting precedes the identity of an HTTP caller in the tunnel. A node too old to
+// callerPreamble precedes the identity of an HTTP caller in the tunnel. A node too old to
 // know callers then refuses the connection, where it would take them for anonymous.
-const callerGreeting = "caller "
+const callerPreamble = "caller "
 
 // dialAs reaches other nodes through the tunnel, secured or not: a node may be unable to
 // connect to the address that another advertises to clients.
@@ -71,12 +71,12 @@ func (ks *kafkaService) dialAs(address string, id inprocess.Identity) (net.Conn,
 		// After ErrClosed the client retries with new metadata. In the tunnel it would wait out three timeouts.
 		return nil, fmt.Errorf("node %d is down: %w", brokerid.Of(node), net.ErrClosed)
 	}
-	greeting, _ := json.Marshal(id) // strings always encode
+	preamble, _ := json.Marshal(id) // strings always encode
 	if id.Caller != "" {
-		greeting = append([]byte(callerGreeting), greeting...)
+		preamble = append([]byte(callerPreamble), preamble...)
 	}
 	client, end := inprocess.Pipe()
-	tunnel.Join(end, brokers[at].Node, func() []byte { return greeting })
+	tunnel.Join(end, brokers[at].Node, func() []byte { return preamble })
 	return client, nil
 }
 

@@ -25,15 +25,15 @@ import (
 // It has no lock: Open sets the plain fields, and only the start writes the atomic ones. The broker is
 // set once and stays, also after Stop. It is set before caughtUp is, and both before waiting becomes nil.
 type membership struct {
-	env       *environment
-	meeting   *meeting // nil: the node is alone
-	rehearsal bool     // see broker.IsRehearsal
-	broker    atomic.Pointer[broker.Broker]
-	waiting   atomic.Pointer[string] // what Serve waits for; nil when it is done
-	gated     atomic.Pointer[string] // what awaitPeers or the tier waits for
-	gatedFor  atomic.Int64           // how long it has waited, in nanoseconds
-	caughtUp  atomic.Bool            // the metadata is at least as new as this start of the node
-	unled     atomic.Bool            // those who could take the node in know of nobody who leads
+	env          *environment
+	meeting      *meeting // nil: the node is alone
+	rehearsal    bool     // see broker.IsRehearsal
+	broker       atomic.Pointer[broker.Broker]
+	waiting      atomic.Pointer[string] // what Serve waits for; nil when it is done
+	gated        atomic.Pointer[string] // what awaitPeers or the tier waits for
+	gatedFor     atomic.Int64           // how long it has waited, in nanoseconds
+	caughtUp     atomic.Bool            // the metadata is at least as new as this start of the node
+	noController atomic.Bool            // those who could take the node in know of nobody who leads
 
 	routeProblem atomic.Pointer[string] // see routeCheck
 	refusal      atomic.Pointer[error]  // see broker.Env.Refused
@@ -131,7 +131,7 @@ func (m *membership) waitsForNodes() string {
 	if err := m.refusal.Load(); err != nil && *err != nil {
 		return fmt.Sprintf("cannot register with the controller: %v", *err)
 	}
-	if obstacle := m.headless(); obstacle != "" {
+	if obstacle := m.whyNoController(); obstacle != "" {
 		return obstacle
 	}
 	here, ids := []string{m.env.Config.Name}, []int32{m.env.Config.BrokerID()}
@@ -142,36 +142,36 @@ func (m *membership) waitsForNodes() string {
 	}
 	slices.Sort(here)
 	with := strings.Join(here, ", ")
-	founders := m.env.Config.Cluster.Bootstrap
+	voters := m.env.Config.Cluster.Bootstrap
 	noCluster := len(here) > 1 && len(m.meeting.transport.Founded()) == 0 && m.meeting.clusterID() == "" && m.controllerOverdue()
 	switch missing := slices.ContainsFunc(m.env.Config.Cluster.Founders(), func(id int32) bool { return !slices.Contains(ids, id) }); {
 	case missing:
-		return fmt.Sprintf("waiting for a quorum of %s; connected: %s", strings.Join(founders, ", "), with)
+		return fmt.Sprintf("waiting for a quorum of %s; connected: %s", strings.Join(voters, ", "), with)
 	case noCluster:
 		return "none of the connected nodes is in a cluster: " + with + ". If it exists, start one of its nodes. " +
-			"To create it, give each initial node the same --bootstrap (SLUICE_BOOTSTRAP), such as " + cmp.Or(strings.Join(founders, ","), strings.Join(here, ","))
-	case (len(founders) > 0 || m.unled.Load()) && m.controllerOverdue():
+			"To create it, give each initial node the same --bootstrap (SLUICE_BOOTSTRAP), such as " + cmp.Or(strings.Join(voters, ","), strings.Join(here, ","))
+	case (len(voters) > 0 || m.noController.Load()) && m.controllerOverdue():
 		return "no active controller, although these nodes are connected: " + with + ". Start any other node of the cluster. " +
 			"A node whose data directory was replaced must be started with its original one; if that is lost, see sluice cluster recover"
-	case len(founders) > 0:
+	case len(voters) > 0:
 		return "waiting for a controller election; connected: " + with
 	}
 	at := cmp.Or(strings.Join(routeAddresses(m.env.Config.Cluster), ", "), "--nats-url")
 	return "waiting to join a cluster; connected: " + with + ". Start its nodes at " + at + ", or check their addresses and keys"
 }
 
-// headlessAfter is after what time a node that has started should have heard of somebody
+// noControllerAfter is after what time a node that has started should have heard of somebody
 // who leads the metadata.
-const headlessAfter = 15 * time.Second
+const noControllerAfter = 15 * time.Second
 
 // controllerOverdue does not count the wait for peers, during which there can be no election.
 func (m *membership) controllerOverdue() bool {
-	return time.Since(m.env.started)-time.Duration(m.gatedFor.Load()) >= headlessAfter
+	return time.Since(m.env.started)-time.Duration(m.gatedFor.Load()) >= noControllerAfter
 }
 
-// headless says why nobody leads the metadata where it takes an operator to change that;
+// whyNoController says why nobody leads the metadata where it takes an operator to change that;
 // "" where it does not, or somebody does.
-func (m *membership) headless() string {
+func (m *membership) whyNoController() string {
 	b := m.Broker()
 	if b == nil || m.meeting == nil || !m.controllerOverdue() || b.Catalog.Controller().Leased() {
 		return ""
@@ -196,7 +196,7 @@ func (m *membership) fencedOff() string {
 	case here.State == controller.Fenced:
 		return "the cluster has fenced this node: the controller gets no heartbeat from it"
 	case here.Up() && (b.Watchdog.Isolated() || !b.Catalog.Controller().Leased()): // cut off, it is not told that it is fenced
-		return cmp.Or(m.headless(), "no controller answers this node: other nodes may take over its partitions and agents")
+		return cmp.Or(m.whyNoController(), "no controller answers this node: other nodes may take over its partitions and agents")
 	}
 	return ""
 }

@@ -47,7 +47,7 @@ func probeRoute(ctx context.Context, address string) routeState {
 	defer func() { _ = socket.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = socket.Close() })()
 	_ = socket.SetDeadline(time.Now().Add(routeCheckTimeout))
-	_, _ = socket.Write([]byte("C")) // as CONNECT begins, so that a shared port greets at once; too short for TLS to refuse
+	_, _ = socket.Write([]byte("C")) // as CONNECT begins, so that a shared port sends INFO at once; too short for TLS to refuse
 	switch n, err := socket.Read(make([]byte, 1)); {
 	case n > 0:
 		return routeGreets

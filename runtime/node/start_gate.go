@@ -31,7 +31,7 @@ type peerView struct {
 	waited    time.Duration
 	connected []int32 // with this node
 	routed    int     // how many of them answer at an address of --routes
-	founded   bool    // one of them is in a cluster
+	inCluster bool    // one of them is in a cluster
 	started   bool    // one of them has passed its own gate
 }
 
@@ -76,7 +76,7 @@ func (m *membership) peerView(since time.Time) peerView {
 	}
 	routed := m.meeting.transport.Routed()
 	v.routed = len(routed) - len(v.missing(routed))
-	v.founded = len(m.meeting.transport.Founded()) > 0
+	v.inCluster = len(m.meeting.transport.Founded()) > 0
 	return v
 }
 
@@ -102,7 +102,7 @@ func (m *membership) awaitPeers(ctx context.Context) error {
 	})
 	defer done()
 	<-waiting.Done()
-	if ctx.Err() == nil && gate.alone && !m.peerView(since).founded {
+	if ctx.Err() == nil && gate.alone && !m.peerView(since).inCluster {
 		return broker.Vouch(m.env.store, false)
 	}
 	return ctx.Err()

@@ -37,8 +37,8 @@ type reporter struct {
 // Details is what the cluster's overview needs of this node besides its Status.
 func (r *reporter) Details() nodestats.Details {
 	d := nodestats.Details{AllowChaos: r.env.Config.AllowChaos, OwnCluster: r.agents.ownCluster, Agents: r.agents.agentDefinitions()}
-	if figures, err := r.env.store.Figures(); err == nil { // Status logs the error
-		d.VolumeBytes = figures.Total
+	if stats, err := r.env.store.Figures(); err == nil { // Status logs the error
+		d.VolumeBytes = stats.Total
 	}
 	disks := r.env.store.Disks()
 	counted := map[uint64]bool{disks[0].Device: true}
@@ -82,12 +82,12 @@ func (r *reporter) statusWith(kafka *admin.KafkaStatus) admin.Status {
 	for _, d := range r.env.store.Doubts() {
 		s.Store.InDoubt = append(s.Store.InDoubt, d.String())
 	}
-	figures, err := r.env.store.Figures()
+	stats, err := r.env.store.Figures()
 	if err != nil {
 		r.env.Log.Warn("cannot read the store's size", "err", err)
 	}
-	s.Store.FreeBytes, s.Store.Badger = figures.Free, admin.Badger(figures.Badger)
-	s.Store.Packing = admin.Packing(figures.Packing)
+	s.Store.FreeBytes, s.Store.Badger = stats.Free, admin.Badger(stats.Badger)
+	s.Store.Packing = admin.Packing(stats.Packing)
 	s.Waiting, s.Fenced = r.cluster.waitsFor(), r.cluster.fencedOff()
 	problems := r.problems()
 	s.Problems, s.Failed = nodeProblems(problems), firstFailed(problems)

@@ -24,7 +24,7 @@ const (
 	timeout      = time.Minute // of a start; reached only if something is broken
 	pollEvery    = 5 * time.Millisecond
 	logTailBytes = 32 << 10 // shown by a failed test
-	minFreeBytes = 32 << 20 // a CI runner may lack the default reserve, and this one needs no ballast file
+	minFreeBytes = 32 << 20 // a CI runner may lack the default reserve, and this one needs no file that holds the reserve
 )
 
 // setup is the sum of the options.

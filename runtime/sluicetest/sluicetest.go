@@ -94,7 +94,7 @@ func (c *Cluster) Addrs() []string { return slices.Clone(c.addrs) }
 // Daemon returns a broker's node, for its status and its other addresses, or nil while it is stopped.
 func (c *Cluster) Daemon(id int) *daemon.Daemon { return c.broker(id).daemon.Load() }
 
-// StopBroker stops a broker as SIGTERM does: it hands over leadership and drains its sinks. Its data stays.
+// StopBroker stops a broker as SIGTERM does: it transfers leadership and drains its sinks. Its data stays.
 func (c *Cluster) StopBroker(id int) { c.broker(id).stop(context.Background()) }
 
 // StartBroker starts a stopped broker at its former address, and returns when its replicas are in

@@ -24,7 +24,7 @@ import (
 type Clustered interface {
 	// Cluster is a snapshot of what this node knows of the others.
 	Cluster() (admin.ClusterStatus, error)
-	// Drain has a node hand over what it leads, or takes that back. With Remove
+	// Drain has a node transfer its leaderships, or takes that back. With Remove
 	// everything leaves it, and then the node itself.
 	Drain(ctx context.Context, d admin.DrainNode) error
 	// Move puts replicas of partitions on other nodes.

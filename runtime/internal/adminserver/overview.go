@@ -113,10 +113,10 @@ func numberParameter(w http.ResponseWriter, r *http.Request, name string, otherw
 	return n, err == nil
 }
 
-// historyAPI records and serves the last hour of the node's figures.
+// historyAPI records and serves the last hour of the node's statistics.
 type historyAPI struct{ *Server }
 
-// record samples the groups that the node coordinates, and then its own figures, until it closes.
+// record samples the groups that the node coordinates, and then its own statistics, until it closes.
 func (a historyAPI) record() {
 	var groups broker.LagSampler
 	figures := a.state.Sampler()

@@ -108,7 +108,7 @@ type progress struct {
 	problems []string          // why it is not done
 	asBefore []string          // of the agent in hand, on each node where it fails as it did before
 	held     []string          // the events that undoing it would leave behind
-	warnings map[string]string // by part; they do not hold it up
+	warnings map[string]string // by component; they do not hold it up
 	// fresh: some component is new. failing: one waits for a retry. failed: one is not retried.
 	fresh, failing, failed, superseded bool
 }
@@ -243,11 +243,11 @@ func (p *progress) noteHeld(n admin.Status, a agent.Status, plan topologies.Plan
 			if c.Category != "channel" || ch.Name != c.Name || ch.Size == 0 {
 				continue
 			}
-			fate := "what its sinks do not deliver now becomes dead letters, unless the source is replayable"
+			outcome := "what its sinks do not deliver now becomes dead letters, unless the source is replayable"
 			if ch.Durable {
-				fate = "they are kept, and delivered whenever a channel of that name runs"
+				outcome = "they are kept, and delivered whenever a channel of that name runs"
 			}
-			p.held = append(p.held, fmt.Sprintf("%s on %s holds %d events: %s", c.Part(), n.Node, ch.Size, fate))
+			p.held = append(p.held, fmt.Sprintf("%s on %s holds %d events: %s", c.Part(), n.Node, ch.Size, outcome))
 		}
 	}
 }

@@ -25,7 +25,7 @@ const (
 	reasonMax   = 4 << 10
 )
 
-// show cuts the body to maxBody bytes, unless that is 0.
+// show truncates the body to maxBody bytes, unless that is 0.
 func (s *Service) show(ctx context.Context, l *deadletter.Letter, maxBody int, d *disclosure) admin.DeadLetter {
 	bodyBytes, withheld := len(l.Body), d.withholds(l)
 	if withheld {

@@ -303,7 +303,7 @@ func OutOfBandPeers(self int32, channel *transport.OutOfBand, registered func() 
 	peers = peerhttp.New(peerhttp.Options{
 		Members: func() []peerhttp.Member { return withHeard(registered(), channel.Peers()) },
 		Join: func(conn net.Conn, to int32) {
-			streams.Join(conn, to, func() []byte { return []byte(peerhttp.Greeting) })
+			streams.Join(conn, to, func() []byte { return []byte(peerhttp.Preamble) })
 		},
 	})
 	channel.Receive(func(payload []byte) {

@@ -106,12 +106,12 @@ func (g *gateway) claim(s *session, host string) error {
 }
 
 func (g *gateway) yieldAll(claims []claim) (holders []string) {
-	return task.Map(claims, func(c claim) string { return g.yield(c.Host, c.ID, c.Address) })
+	return task.Map(claims, func(c claim) string { return g.endOtherSessions(c.Host, c.ID, c.Address) })
 }
 
-// yield ends the other sessions of a host and waits for their appends. If one of them still
+// endOtherSessions ends the other sessions of a host and waits for their appends. If one of them still
 // answers, it stays, and its address is returned.
-func (g *gateway) yield(host, claim, address string) (holder string) {
+func (g *gateway) endOtherSessions(host, claim, address string) (holder string) {
 	for _, s := range g.sessions.list(host) {
 		if id := s.claim.Load(); id == nil || *id == claim {
 			continue

@@ -77,7 +77,7 @@ func newGateway(r *Registry) *gateway {
 		},
 	})
 	g.admin = peerhttp.New(peerhttp.Options{Members: r.node.Peers.Members, Join: func(conn net.Conn, to int32) {
-		g.tunnel.Join(conn, to, func() []byte { return []byte(peerhttp.Greeting) })
+		g.tunnel.Join(conn, to, func() []byte { return []byte(peerhttp.Preamble) })
 	}})
 	return g
 }
@@ -97,7 +97,7 @@ func (g *gateway) close() {
 
 var errNotServing = errors.New("not serving hosts")
 
-// certificate fails the handshake while the node cannot judge a login, which a host must not take for a refusal.
+// certificate fails the handshake while the node cannot validate a login, which a host must not take for a refusal.
 func (g *gateway) certificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	c := g.certificates.get(g.image(), certificateName).value
 	if c == nil || g.port.conn.Load() == nil || g.ctx.Err() != nil || !g.node.Current() {
@@ -205,7 +205,7 @@ func (g *gateway) serve(s *session, f Frame) (any, error) {
 	}
 }
 
-func (g *gateway) hello(ctx context.Context, s *session, text []byte) (*Greeting, error) {
+func (g *gateway) hello(ctx context.Context, s *session, text []byte) (*HelloResponse, error) {
 	var hello Hello
 	err := json.Unmarshal(text, &hello)
 	version := fmt.Sprintf("%.64s", servertext.OneLine(hello.Version))
@@ -250,7 +250,7 @@ func (g *gateway) hello(ctx context.Context, s *session, text []byte) (*Greeting
 	g.multiplex(s)
 	s.member.Store(m)
 	membership := Membership{Generation: generation, Joined: host.Joined, Ephemeral: g.ephemeral(g.image(), host)}
-	return &Greeting{Welcome: host.Welcome, Membership: membership, Release: release.Current, Parts: true}, nil
+	return &HelloResponse{Welcome: host.Welcome, Membership: membership, Release: release.Current, Parts: true}, nil
 }
 
 func (g *gateway) report(s *session, m *member, text []byte) (*Orders, error) {
@@ -300,7 +300,7 @@ func (g *gateway) report(s *session, m *member, text []byte) (*Orders, error) {
 	return o, nil
 }
 
-// ownAgents keeps a host's figures out of the sums of topologies that it was not given.
+// ownAgents keeps a host's statistics out of the sums of topologies that it was not given.
 func ownAgents(agents []Agent, local bool, assigned []Assignment) []Agent {
 	if local {
 		for i := range agents {

@@ -41,7 +41,7 @@ type Op byte
 
 // A host's calls, with their arguments and results.
 const (
-	OpHello    Op = 1 // Hello, Greeting
+	OpHello    Op = 1 // Hello, HelloResponse
 	OpReport   Op = 2 // Report, Orders
 	OpTopic    Op = 3 // Partition, TopicInfo
 	OpPosition Op = 4 // Partition, int64
@@ -171,8 +171,8 @@ type Membership struct {
 	Ephemeral  bool       `json:"ephemeral,omitempty"` // as its token is
 }
 
-// Greeting answers a Hello.
-type Greeting struct {
+// HelloResponse answers a Hello.
+type HelloResponse struct {
 	Welcome
 	Membership
 	Release release.Number `json:"release,omitempty"`
@@ -181,7 +181,7 @@ type Greeting struct {
 }
 
 // Check refuses a node that the host cannot work with.
-func (g Greeting) Check() error {
+func (g HelloResponse) Check() error {
 	if err := checkRelease(g.Release, g.Parts); err != nil {
 		return Refuse("this host cannot work with the node: %v", err)
 	}

@@ -42,7 +42,7 @@ func (r removals) with(digest string, now time.Time) removals {
 var ErrUnknownHost = Refuse("this host was removed from the fleet, or joined after the state that the cluster was restored to; " +
 	"to join again, put a new token in its --token-file")
 
-// checkReturn judges a host that has joined with t, and that the cluster does not have.
+// checkReturn validates a host that has joined with t, and that the cluster does not have.
 func (t *storedToken) checkReturn(digest string, hello Hello) error {
 	switch {
 	case t.Ephemeral:

@@ -230,7 +230,7 @@ func (c *Component) add(o Component) {
 
 // HostAgents yields each agent of each host that is connected to this node. SampleHost is its host.
 func (s *Service) HostAgents() iter.Seq[Agent] {
-	return func(yield func(Agent) bool) {
+	return func(endOtherSessions func(Agent) bool) {
 		for _, session := range s.gateway.sessions.list("") {
 			session.mu.Lock()
 			report, closed := session.report, session.closed
@@ -239,7 +239,7 @@ func (s *Service) HostAgents() iter.Seq[Agent] {
 				continue
 			}
 			for _, a := range report.Agents {
-				if !yield(a) {
+				if !endOtherSessions(a) {
 					return
 				}
 			}

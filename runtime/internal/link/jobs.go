@@ -23,10 +23,10 @@ const (
 
 // jobs are the operations that run on this node. They may outlast a request.
 type jobs struct {
-	mu      sync.Mutex
-	life    context.Context // nil unless the service runs
-	byID    map[string]*job
-	running task.Group
+	mu       sync.Mutex
+	lifetime context.Context // nil unless the service runs
+	byID     map[string]*job
+	running  task.Group
 }
 
 type job struct {
@@ -38,21 +38,21 @@ type job struct {
 	err      error
 }
 
-func (j *jobs) open(life context.Context) {
+func (j *jobs) open(lifetime context.Context) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.life, j.byID = life, map[string]*job{}
+	j.lifetime, j.byID = lifetime, map[string]*job{}
 }
 
 func (j *jobs) isOpen() bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return j.life != nil
+	return j.lifetime != nil
 }
 
 func (j *jobs) close() {
 	j.mu.Lock()
-	j.life = nil
+	j.lifetime = nil
 	j.mu.Unlock()
 	j.running.Wait()
 }
@@ -61,12 +61,12 @@ func (j *jobs) start(owner task.Owner, work func(context.Context, *job) error) (
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	switch {
-	case j.life == nil:
+	case j.lifetime == nil:
 		return "", ErrUnavailable
 	case len(j.byID) >= jobsMax:
 		return "", fmt.Errorf("%d operations on links are running; try again later", jobsMax)
 	}
-	ctx, cancel := context.WithCancel(j.life)
+	ctx, cancel := context.WithCancel(j.lifetime)
 	id, started := rand.Text(), &job{cancel: cancel, done: make(chan struct{})}
 	started.progress.Store(new("working"))
 	started.abandon = time.AfterFunc(abandonAfter, task.Guard(owner, func() { j.end(id) }))

@@ -100,9 +100,9 @@ func (s *Service) Start() (stop func()) {
 	if s.Broker() == nil {
 		return nil
 	}
-	life, cancel := context.WithCancel(context.Background())
-	s.jobs.open(life)
-	used, use := context.WithCancel(life)
+	lifetime, cancel := context.WithCancel(context.Background())
+	s.jobs.open(lifetime)
+	used, use := context.WithCancel(lifetime)
 	unwatch := s.node.Control().Watch(func(image *controller.Image) {
 		if image.Uses(controller.Links) {
 			use()
@@ -111,13 +111,13 @@ func (s *Service) Start() (stop func()) {
 	var actors task.Group
 	for _, actor := range []*supervise.Service{supervise.NewService(fetcherActor, s.runFetchers), supervise.NewService(syncActor, s.runSyncs)} {
 		actors.Start(func() {
-			if <-used.Done(); life.Err() != nil {
+			if <-used.Done(); lifetime.Err() != nil {
 				return
 			}
 			if err := actor.Start(s.Tree, nil); err != nil {
 				s.Log.Error("cannot run links; restart the node", "err", err)
 			}
-			<-life.Done()
+			<-lifetime.Done()
 			actor.Stop()
 		})
 	}

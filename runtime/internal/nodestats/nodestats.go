@@ -1,4 +1,4 @@
-// Package nodestats has what a node tells its admin server beyond its status: the figures of the
+// Package nodestats has what a node tells its admin server beyond its status: the statistics of the
 // metrics and of the overview.
 package nodestats
 

@@ -20,8 +20,8 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/security/httpauth"
 )
 
-// Greeting opens a tunnel stream for this package. It is not JSON, unlike the greeting of a Kafka stream.
-const Greeting = "admin-http/1"
+// Preamble opens a tunnel stream for this package. It is not JSON, unlike the preamble of a Kafka stream.
+const Preamble = "admin-http/1"
 
 // headerTimeout bounds the wait for a response to begin. A deployment may take 30 s twice.
 const headerTimeout = 90 * time.Second
@@ -46,7 +46,7 @@ type Options struct {
 	Members func() []Member
 	// Removed, if set, lists the removed nodes that still run. Only Find knows them.
 	Removed func() []Member
-	// Join connects conn to Accept on another node, with Greeting.
+	// Join connects conn to Accept on another node, with Preamble.
 	Join func(conn net.Conn, node int32)
 }
 

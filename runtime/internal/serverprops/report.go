@@ -121,12 +121,12 @@ func (r *Report) noEffect(l *Line, why string) {
 
 // Fail records an error of a later check at the line whose key it names, else at the line of fallback.
 func (r *Report) Fail(err error, fallback string) {
-	r.add(r.blame(err, fallback), Unsupported, codeInvalid, topologies.Error, err.Error(), "")
+	r.add(r.keyOfError(err, fallback), Unsupported, codeInvalid, topologies.Error, err.Error(), "")
 }
 
 // Warn is Fail for what stops a start on this machine or with these flags, but may not elsewhere.
 func (r *Report) Warn(err error, fallback string) {
-	r.add(r.blame(err, fallback), Noted, codeMachine, topologies.Warning, err.Error(), "")
+	r.add(r.keyOfError(err, fallback), Noted, codeMachine, topologies.Warning, err.Error(), "")
 }
 
 // Locate puts the place that Fail would choose before err. r and err may be nil.
@@ -134,14 +134,14 @@ func (r *Report) Locate(err error, fallback string) error {
 	if r == nil || err == nil {
 		return err
 	}
-	if l := r.blame(err, fallback); l != nil {
+	if l := r.keyOfError(err, fallback); l != nil {
 		return fmt.Errorf("%s: %w", l.Place(), err)
 	}
 	return err
 }
 
-// blame finds the first key that err names before its advice.
-func (r *Report) blame(err error, fallback string) *Line {
+// keyOfError finds the first key that err names before its advice.
+func (r *Report) keyOfError(err error, fallback string) *Line {
 	cause, _, _ := strings.Cut(err.Error(), "; ")
 	for word := range strings.FieldsFuncSeq(cause, func(c rune) bool { return strings.ContainsRune(" :=,()", c) }) {
 		if l := r.Line(word); l != nil && strings.Contains(word, ".") {
@@ -178,9 +178,9 @@ func (r *Report) Source(string) []byte {
 	return []byte(b.String())
 }
 
-// Remarks are the lines to print at a start: every difference, and one line with the
+// Warnings are the lines to print at a start: every difference, and one line with the
 // keys that have no effect. r may be nil.
-func (r *Report) Remarks() (lines []string) {
+func (r *Report) Warnings() (lines []string) {
 	if r == nil {
 		return nil
 	}

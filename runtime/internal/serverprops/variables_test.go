@@ -49,7 +49,7 @@ func container(t *testing.T, variables string, files words) (r *Result, got word
 	for name, value := range got {
 		got[name] = strings.ReplaceAll(value, in.Root, "")
 	}
-	return r, got, strings.ReplaceAll(strings.Join(r.Remarks(), "\n"), in.Root, "")
+	return r, got, strings.ReplaceAll(strings.Join(r.Warnings(), "\n"), in.Root, "")
 }
 
 const (

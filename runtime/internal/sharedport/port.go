@@ -16,7 +16,7 @@ import (
 
 const (
 	// silenceMax is how long a connection may take to show who it is. None is greeted for its silence:
-	// a busy JVM takes seconds to send its first request, and would read the greeting as a length.
+	// a busy JVM takes seconds to send its first request, and would read the INFO line of NATS as a length.
 	silenceMax = 10 * time.Second
 	// clientsMax bounds the calls of Options.Client at a time. Further clients are disconnected.
 	clientsMax = 256

@@ -35,8 +35,8 @@ func (s *stream) post(kind Kind, seq uint64, data []byte) {
 	o.Send(s.id.peer, Segment{Kind: kind, From: o.Node, Stream: s.id.number, Seq: seq, Data: data})
 }
 
-// sendAll sends what conn writes. greeting is nil at the accepting end.
-func (s *stream) sendAll(greeting func() []byte) {
+// sendAll sends what conn writes. preamble is nil at the accepting end.
+func (s *stream) sendAll(preamble func() []byte) {
 	defer s.end()
 	size := segmentBytes
 	if s.tunnel.o.Reliable {
@@ -45,7 +45,7 @@ func (s *stream) sendAll(greeting func() []byte) {
 	buffer := make([]byte, size)
 	for {
 		n, err := s.conn.Read(buffer)
-		if n > 0 && s.sent == 0 && greeting != nil && !s.send(kindOpen, greeting()) {
+		if n > 0 && s.sent == 0 && preamble != nil && !s.send(kindOpen, preamble()) {
 			return
 		}
 		if n > 0 && !s.send(kindData, buffer[:n]) || err != nil {
@@ -131,9 +131,9 @@ func (s *stream) end() {
 }
 
 // start copies in both directions. A panic ends the stream, as any other end of either does.
-func (s *stream) start(greeting func() []byte) {
+func (s *stream) start(preamble func() []byte) {
 	owner := task.Logged(nil, "tunnel stream")
-	task.Go(owner, func() { s.sendAll(greeting) })
+	task.Go(owner, func() { s.sendAll(preamble) })
 	task.Go(owner, s.deliverAll)
 }
 
@@ -142,7 +142,7 @@ type Kind uint8
 
 // The numbers go over the wire.
 const (
-	kindOpen  Kind = 1 // begins a stream; its Data is the greeting
+	kindOpen  Kind = 1 // begins a stream; its Data is the preamble
 	kindData  Kind = 2
 	kindAck   Kind = 3 // Seq is the next segment that the receiver wants
 	kindReset Kind = 4 // ends a stream

@@ -33,7 +33,7 @@ type Options struct {
 	Send func(to int32, s Segment)
 	// Accept returns the connection that a stream from another node leads to, or nil.
 	// It must not block.
-	Accept func(from int32, greeting []byte) net.Conn
+	Accept func(from int32, preamble []byte) net.Conn
 	// Note takes what another node has passed to Notify. It must not block.
 	Note func(from int32, note []byte)
 }
@@ -56,10 +56,10 @@ type streamID struct {
 func New(o Options) *Tunnel { return &Tunnel{o: o, streams: map[streamID]*stream{}} }
 
 // Join copies between conn and a connection that the node peer accepts, until either
-// ends; then it closes conn. greeting is called when conn has sent its first bytes.
-func (t *Tunnel) Join(conn net.Conn, peer int32, greeting func() []byte) {
+// ends; then it closes conn. preamble is called when conn has sent its first bytes.
+func (t *Tunnel) Join(conn net.Conn, peer int32, preamble func() []byte) {
 	if s := t.add(streamID{peer, rand.Uint64()}, conn); s != nil {
-		s.start(greeting)
+		s.start(preamble)
 	}
 }
 
@@ -101,8 +101,8 @@ func (t *Tunnel) Receive(m Segment) {
 	}
 }
 
-func (t *Tunnel) accept(id streamID, greeting []byte) *stream {
-	conn := t.o.Accept(id.peer, greeting)
+func (t *Tunnel) accept(id streamID, preamble []byte) *stream {
+	conn := t.o.Accept(id.peer, preamble)
 	if conn == nil {
 		return nil
 	}

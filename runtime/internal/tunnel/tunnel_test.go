@@ -16,7 +16,7 @@ import (
 type pair struct {
 	ends     map[int32]*Tunnel
 	accepted chan net.Conn
-	greeting string
+	preamble string
 }
 
 func newPair(t *testing.T, copies func() int) *pair {
@@ -35,9 +35,9 @@ func newPair(t *testing.T, copies func() int) *pair {
 					}
 				}
 			},
-			Accept: func(_ int32, greeting []byte) net.Conn {
+			Accept: func(_ int32, preamble []byte) net.Conn {
 				near, far := net.Pipe()
-				p.greeting = string(greeting)
+				p.preamble = string(preamble)
 				p.accepted <- far
 				return near
 			},
@@ -90,8 +90,8 @@ func TestBytesArriveOnceAndInOrderThoughSegmentsAreLostAndRepeated(t *testing.T)
 		time.Sleep(3 * silenceMax) // a slow reader is no dead one
 		go func() { _, _ = io.Copy(server, server) }()
 		got := make([]byte, len(sent))
-		if _, err := io.ReadFull(client, got); err != nil || !bytes.Equal(got, sent) || p.greeting != "hello" {
-			t.Fatalf("the echo differs, or the greeting %q: %v", p.greeting, err)
+		if _, err := io.ReadFull(client, got); err != nil || !bytes.Equal(got, sent) || p.preamble != "hello" {
+			t.Fatalf("the echo differs, or the greeting %q: %v", p.preamble, err)
 		}
 	})
 }

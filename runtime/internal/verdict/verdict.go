@@ -19,7 +19,7 @@ import (
 type Snapshot struct {
 	At     time.Time
 	Agents []agent.Status
-	// NotRunning are the agents and components that keep it from being ready, by part.
+	// NotRunning are the agents and components that keep it from being ready, by path.
 	NotRunning map[string]Finding
 	// LastLetter is when each agent that has dead letters made the last one.
 	LastLetter map[string]time.Time

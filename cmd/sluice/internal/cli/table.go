@@ -32,7 +32,7 @@ func TableWidth(w io.Writer) int {
 }
 
 // Table writes rows under the titles in head. On a terminal it fits the width, and elsewhere it is
-// a PlainTable. Nothing is cut; cells are escaped. A row has at most one cell for each title.
+// a PlainTable. Nothing is truncated; cells are escaped. A row has at most one cell for each title.
 func Table(w io.Writer, head string, rows [][]string) error {
 	width := TableWidth(w)
 	if width == 0 {

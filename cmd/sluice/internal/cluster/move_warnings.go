@@ -34,7 +34,7 @@ func currentSoleReplicas(ctx context.Context, c *admin.Client, node string) ([]s
 	return soleReplicas(s.Kafka.Topics, cluster.Moves, n.Number), nil
 }
 
-// soleReplicas lists, as TOPIC/PARTITION, the partitions that node cannot hand over:
+// soleReplicas lists, as TOPIC/PARTITION, the partitions whose leadership node cannot transfer:
 // it has their only replica, and they are not moving.
 func soleReplicas(topics []admin.TopicStatus, moves []admin.Move, node int32) (names []string) {
 	for _, t := range topics {

@@ -170,7 +170,7 @@ func TakeOverTier(cmd *cobra.Command, c *admin.Client, form string, q admin.Tier
 		owns, deletes = "now owns", "deletes"
 	}
 	text := "the cluster already owns all that it uses of the tier"
-	if taken.Anew {
+	if taken.Recreated {
 		text = "the cluster starts over in the tier; health recovers within seconds"
 	}
 	if len(taken.Sources) > 0 {

@@ -61,12 +61,12 @@ func Check(cmd *cobra.Command, form, dir string) error {
 
 // ReportJSON is a persistence.Report for scripts.
 type ReportJSON struct {
-	Dir      string      `json:"dir"`
-	Sequence uint64      `json:"sequence"`
-	Logs     []logJSON   `json:"logs"`
-	Doubts   []doubtJSON `json:"doubts"`
-	Remarks  []doubtJSON `json:"remarks"` // ranges without records that are no damage
-	Kept     string      `json:"kept,omitempty"`
+	Dir          string      `json:"dir"`
+	Sequence     uint64      `json:"sequence"`
+	Logs         []logJSON   `json:"logs"`
+	PossiblyLost []rangeJSON `json:"doubts"`
+	Harmless     []rangeJSON `json:"remarks"` // ranges without records that are no damage
+	Kept         string      `json:"kept,omitempty"`
 
 	Disks       []diskJSON  `json:"disks,omitempty"`
 	LostDisks   []string    `json:"lostDisks,omitempty"` // that a repair has removed
@@ -82,7 +82,7 @@ type logJSON struct {
 	partitionJSON
 }
 
-type doubtJSON struct {
+type rangeJSON struct {
 	Log   string `json:"log,omitempty"`
 	First int64  `json:"first"`
 	Next  int64  `json:"next"`
@@ -93,7 +93,7 @@ type doubtJSON struct {
 // WriteReport prints what a check or a repair has found.
 func WriteReport(w io.Writer, form, dir string, r persistence.Report, names topicNames, queues ...queueJSON) error {
 	if form == "json" {
-		out := ReportJSON{Dir: dir, Sequence: r.Sequence, Logs: []logJSON{}, Doubts: []doubtJSON{}, Remarks: []doubtJSON{}, Kept: r.Kept, DeadLetters: queues, LostDisks: r.LostDisks}
+		out := ReportJSON{Dir: dir, Sequence: r.Sequence, Logs: []logJSON{}, PossiblyLost: []rangeJSON{}, Harmless: []rangeJSON{}, Kept: r.Kept, DeadLetters: queues, LostDisks: r.LostDisks}
 		for _, d := range r.Disks {
 			out.Disks = append(out.Disks, diskJSON(d))
 		}
@@ -101,10 +101,10 @@ func WriteReport(w io.Writer, form, dir string, r persistence.Report, names topi
 			out.Logs = append(out.Logs, logJSON{l.Name, int64(l.Start), int64(l.Next), l.Batches, l.Bytes, names.partitionOf(l.Name)})
 		}
 		for _, d := range r.Doubts {
-			out.Doubts = append(out.Doubts, doubtJSON{d.Log, int64(d.First), int64(d.Next), d.What, names.partitionOf(d.Log)})
+			out.PossiblyLost = append(out.PossiblyLost, rangeJSON{d.Log, int64(d.First), int64(d.Next), d.What, names.partitionOf(d.Log)})
 		}
 		for _, d := range r.Remarks {
-			out.Remarks = append(out.Remarks, doubtJSON{d.Log, int64(d.First), int64(d.Next), d.What, names.partitionOf(d.Log)})
+			out.Harmless = append(out.Harmless, rangeJSON{d.Log, int64(d.First), int64(d.Next), d.What, names.partitionOf(d.Log)})
 		}
 		return cli.WriteJSON(w, out)
 	}

@@ -48,7 +48,7 @@ type demo struct {
 	load    *appLog
 	began   time.Time
 	kills   int
-	back    int          // kills of which the part has come back
+	back    int          // kills of which the killed actor or node has come back
 	backs   atomic.Int64 // of nodes
 	victims []string
 	watched *victim
@@ -74,7 +74,7 @@ func Run(cmd *cobra.Command, f *Flags, form string) (err error) {
 			_ = os.RemoveAll(dir)
 		}
 	}()
-	// With JSON the verdict is the data, and what is seen on the way a remark.
+	// With JSON the verdict is the data, and what is seen on the way goes to standard error.
 	show := cmd.OutOrStdout()
 	if form == "json" {
 		show = cmd.ErrOrStderr()
@@ -304,7 +304,7 @@ func (d *demo) counts() counts {
 }
 
 // overdueAfter is after how long a line that is in no partition yet counts as lost:
-// longer than a part takes to come back.
+// longer than an actor or node takes to come back.
 const overdueAfter = 10 * time.Second
 
 // overdue is how many lines were written that long ago.

@@ -164,7 +164,7 @@ func explainComponent(at string, c topologies.Component) []explained {
 	return out
 }
 
-// explainValues judges the properties of a component or of a part of one by
+// explainValues validates the properties of a component or of a part of one by
 // the table of its kind, and those of parts by theirs.
 func explainValues(at string, k *kinds.Kind, values map[string]topologies.Value) []explained {
 	var out []explained

@@ -91,11 +91,11 @@ func (l *loss) add(host string, n int64) {
 }
 
 // describe returns nil if there is none.
-func (l loss) describe(unit, fate, remedy string) error {
+func (l loss) describe(unit, outcome, remedy string) error {
 	if l.hosts == 0 {
 		return nil
 	}
-	return fmt.Errorf("%s %s on %s, such as %s; %s", plural.Count(l.sum, unit), fate, plural.Count(l.hosts, "host"), l.example, remedy)
+	return fmt.Errorf("%s %s on %s, such as %s; %s", plural.Count(l.sum, unit), outcome, plural.Count(l.hosts, "host"), l.example, remedy)
 }
 
 func (d Drain) look(f admin.Fleet, undeployed bool) (left remainder) {

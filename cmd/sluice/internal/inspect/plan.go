@@ -17,7 +17,7 @@ import (
 	"github.com/sluicehq/sluice/topologies"
 )
 
-// ShowOutcome writes the plan as data and what there is to say as remarks.
+// ShowOutcome writes the plan as data and the rest as notes.
 func ShowOutcome(cmd *cobra.Command, form string, d deploy.Definition, o admin.Outcome) error {
 	if form == "json" {
 		return cli.WriteJSON(cmd.OutOrStdout(), o)

@@ -102,12 +102,12 @@ func (d *directory) save() error {
 }
 
 // writeNode writes all that a node needs, and nothing else, into a new directory.
-func (d *directory) writeNode(n node, founder bool, days int) error {
+func (d *directory) writeNode(n node, bootstrapVoter bool, days int) error {
 	keystore, _, err := d.ca.issue(n.Name, n.Hosts, days)
 	if err != nil {
 		return err
 	}
-	files := map[string][]byte{keystoreFile: keystore, settingsFile: d.settings(n, founder)}
+	files := map[string][]byte{keystoreFile: keystore, settingsFile: d.settings(n, bootstrapVoter)}
 	for _, name := range []string{caCertFile, clusterKeyFile, usersFile} {
 		if files[name], err = os.ReadFile(filepath.Join(d.path, name)); err != nil {
 			return err

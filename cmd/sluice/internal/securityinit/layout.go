@@ -128,8 +128,8 @@ func (n node) dnsNames() []string {
 
 const mechanism = "SCRAM-SHA-512"
 
-// settings returns a node's settings file. A founder starts the cluster; others join it.
-func (l *layout) settings(n node, founder bool) []byte {
+// settings returns a node's settings file. A bootstrap voter starts the cluster; others join it.
+func (l *layout) settings(n node, bootstrapVoter bool) []byte {
 	var b []byte
 	set := func(name, value string) { b = fmt.Appendf(b, "%s: %q\n", name, value) }
 	file := func(name, file string) { set(name, "${settings.dir}/"+file) }
@@ -160,7 +160,7 @@ func (l *layout) settings(n node, founder bool) []byte {
 		set("cluster-advertise", n.address(n.Ports.Cluster))
 	}
 	set("routes", l.list(func(n node) string { return "nats://" + n.address(n.Ports.Cluster) }))
-	if founder {
+	if bootstrapVoter {
 		set("bootstrap", l.list(func(n node) string { return n.Name }))
 		set("bootstrap-expect", fmt.Sprint(len(l.Nodes)))
 	}

@@ -67,7 +67,7 @@ func runFaults(ctx context.Context, h *harness.Harness, test *testfile.Test, res
 	if err != nil {
 		return err
 	}
-	verdict.Judge(result, &r.history, observed, test.Guarantees, stuck)
+	verdict.Check(result, &r.history, observed, test.Guarantees, stuck)
 	result.Notes = append(result.Notes, r.missedAgents(steps)...)
 	if stuck != "" {
 		return nil

@@ -142,7 +142,7 @@ func TestVerdictCountsAndExplains(t *testing.T) {
 			}
 			var result report.Test
 			want := testfile.Guarantees{Lost: new(0), Duplicates: new(0), OrderPerKey: true, Recovery: time.Second}
-			verdict.Judge(&result, h, verdictObserve(verdict.Load, h.Start, c.arrived), want, c.stuck)
+			verdict.Check(&result, h, verdictObserve(verdict.Load, h.Start, c.arrived), want, c.stuck)
 			text := fmt.Sprint(result.Failures, result.Notes)
 			if got := fmt.Sprint(result.Status, " ", result.Counts.Lost, result.Counts.Duplicated, result.Counts.OutOfOrder); got != c.want {
 				t.Errorf("got %q, want %q\n%s", got, c.want, text)

@@ -63,7 +63,7 @@ func readUsage() usage {
 	return usage{live: value(0), scanned: value(1), allocated: value(2), resident: value(3) - value(4)}
 }
 
-// pace sets GOGC after every collection, to p.most at most, for the life of the process.
+// pace sets GOGC after every collection, to p.most at most, for the lifetime of the process.
 func pace(p *pacer) {
 	p.percent = p.most
 	debug.SetGCPercent(p.most)

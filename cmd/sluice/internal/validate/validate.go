@@ -178,7 +178,7 @@ func githubLine(f topologies.Fault) string {
 		max(f.Pos.Column, 1), f.Code, message.Replace(text))
 }
 
-// ServerProperties judges a Kafka node's file as sluice serve would in this environment.
+// ServerProperties validates a Kafka node's file as sluice serve would in this environment.
 func ServerProperties(path string, properties map[string]string) (*config.ServerProperties, error) {
 	report, err := daemon.CheckServerProperties(config.Input{Environ: os.Environ(), Flags: map[string]string{"server-properties": path}, Properties: properties})
 	if err != nil {

@@ -75,7 +75,7 @@ func (c *Config) token() (t fleet.Token, err error) {
 		return t, fleet.Refuse("this host has not joined yet, so it needs --token-file; see sluice fleet token create")
 	}
 	text, err := textfile.ReadRegular(c.TokenFile, 4<<10)
-	if err == nil { // sluice fleet token create >FILE 2>&1 writes remarks before the token
+	if err == nil { // sluice fleet token create >FILE 2>&1 writes notes before the token
 		trimmed := strings.TrimSpace(string(text))
 		t, err = fleet.ParseToken(trimmed[strings.LastIndexByte(trimmed, '\n')+1:])
 	}

@@ -33,7 +33,7 @@ func newDialer(proxy string) dialer {
 func (d *dialer) open(ctx context.Context, address string) (dialed, error) {
 	switch d.proxy {
 	case NoProxy:
-		return awaitGreeting(ctx, address, dialTCP)
+		return awaitServerInfo(ctx, address, dialTCP)
 	case "":
 		return d.openByEnvironment(ctx, address)
 	}
@@ -41,13 +41,13 @@ func (d *dialer) open(ctx context.Context, address string) (dialed, error) {
 	if err != nil {
 		return dialed{}, err
 	}
-	return awaitGreeting(ctx, address, p.connect)
+	return awaitServerInfo(ctx, address, p.connect)
 }
 
 func (d *dialer) openByEnvironment(ctx context.Context, address string) (dialed, error) {
 	u, err := d.environment(&http.Request{URL: &url.URL{Scheme: "https", Host: address}})
 	if err != nil || u == nil {
-		return awaitGreeting(ctx, address, dialTCP)
+		return awaitServerInfo(ctx, address, dialTCP)
 	}
 	connect := map[bool]connectFunc{false: dialTCP, true: func(ctx context.Context, address string) (net.Conn, error) {
 		p, err := proxyOf(u)
@@ -58,7 +58,7 @@ func (d *dialer) openByEnvironment(ctx context.Context, address string) (dialed,
 	}}
 	failures := map[bool]error{}
 	for _, proxied := range []bool{d.proxyWorked, !d.proxyWorked} {
-		socket, err := awaitGreeting(ctx, address, connect[proxied])
+		socket, err := awaitServerInfo(ctx, address, connect[proxied])
 		if err == nil {
 			d.proxyWorked = proxied
 			return socket, nil
@@ -74,8 +74,8 @@ func dialTCP(ctx context.Context, address string) (net.Conn, error) {
 	return stall.Dialer(dialTimeout)(ctx, "tcp", address) // NATS gives each write a fixed time
 }
 
-// awaitGreeting connects. A live node greets at once, however long its queue for handshakes is.
-func awaitGreeting(ctx context.Context, address string, connect connectFunc) (dialed, error) {
+// awaitServerInfo connects. A live node sends the NATS INFO line at once, however long its queue for handshakes is.
+func awaitServerInfo(ctx context.Context, address string, connect connectFunc) (dialed, error) {
 	conn, err := connect(ctx, address)
 	if err != nil {
 		return dialed{}, err

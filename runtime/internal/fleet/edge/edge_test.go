@@ -84,7 +84,7 @@ func serveBehind(t *testing.T, link func(address string) string) func(name strin
 	token, err := fleet.ParseToken(joinToken)
 	must(t, err)
 	return func(name string, hello fleet.Hello) (*conn, error) {
-		socket, err := awaitGreeting(t.Context(), address, dialTCP)
+		socket, err := awaitServerInfo(t.Context(), address, dialTCP)
 		must(t, err)
 		c, err := dial(t.Context(), socket, address, credentials{name, crand.Text(), joinToken, token.Pin}, 0, func() {}, nil)
 		must(t, err)
@@ -167,7 +167,7 @@ func TestHostsAndNodesAreAtMostOneReleaseApart(t *testing.T) {
 		"before-numbers": {0, false, "upgrade it"},
 	} {
 		_, err := join(name, fleet.Hello{Protocol: fleet.Protocol, Release: c.release, Parts: c.parts})
-		for _, err := range []error{err, fleet.Greeting{Release: c.release, Parts: c.parts}.Check()} {
+		for _, err := range []error{err, fleet.HelloResponse{Release: c.release, Parts: c.parts}.Check()} {
 			if says(t, err, c.want); err != nil && !fleet.IsRefusal(err) {
 				t.Errorf("%s: %v is no refusal", name, err)
 			}

@@ -258,16 +258,16 @@ func (l *Link) connect(ctx context.Context, address, pin string, token fleet.Tok
 	if id.Pin != "" && id.Pin != pin {
 		hello.FormerDigest = fleet.Digest([]byte(id.secret(id.Pin)))
 	}
-	var greeting fleet.Greeting
-	err = c.call(ctx, fleet.OpHello, hello, nil, &greeting)
+	var response fleet.HelloResponse
+	err = c.call(ctx, fleet.OpHello, hello, nil, &response)
 	if err == nil {
-		err = greeting.Check()
+		err = response.Check()
 	}
-	if err = cmp.Or(l.remember(id.after(l.config.Name, pin, greeting, err)), err); err != nil {
+	if err = cmp.Or(l.remember(id.after(l.config.Name, pin, response, err)), err); err != nil {
 		c.close()
 		return nil, err
 	}
-	c.welcome = greeting.Welcome
+	c.welcome = response.Welcome
 	c.mux.Split(l.config.Compress)
 	return c, nil
 }
@@ -275,7 +275,7 @@ func (l *Link) connect(ctx context.Context, address, pin string, token fleet.Tok
 func (id identity) secret(pin string) string { return fleet.Digest([]byte(id.Seed + pin)) }
 
 // after returns the identity once the cluster with this pin has answered a hello under this name.
-func (id identity) after(name, pin string, g fleet.Greeting, err error) identity {
+func (id identity) after(name, pin string, g fleet.HelloResponse, err error) identity {
 	if refusal, ok := errors.AsType[*fleet.CallError](err); ok && refusal.Removed && pin == id.Pin {
 		id.Removed = true
 	}

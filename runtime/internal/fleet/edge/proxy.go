@@ -79,7 +79,7 @@ func (p proxy) connect(ctx context.Context, target string) (net.Conn, error) {
 	return conn, nil
 }
 
-// ask sends CONNECT, and reads no further than the answer's header: the node's greeting follows at once.
+// ask sends CONNECT, and reads no further than the answer's header: the node's INFO line follows at once.
 func (p proxy) ask(conn net.Conn, target string) (status int, err error) {
 	request := &http.Request{Method: http.MethodConnect, URL: &url.URL{Opaque: target}, Host: target, Header: http.Header{"User-Agent": {"sluice"}}}
 	if p.user != nil {

@@ -21,16 +21,16 @@ const (
 // fills every buffer on the way. A part may be sent while fewer than size bytes are in flight,
 // and size is at least minPartBytes, so something always moves.
 type window struct {
-	size        int
-	sent, acked uint64   // parts
-	flight      []flying // the sent - acked parts in between, oldest first
-	flightBytes int
-	baseDelay   time.Duration // the shortest round trip
-	needed      time.Time     // when half of size was last in flight
+	size          int
+	sent, acked   uint64     // parts
+	inFlight      []sentPart // the sent - acked parts in between, oldest first
+	inFlightBytes int
+	baseDelay     time.Duration // the shortest round trip
+	needed        time.Time     // when half of size was last in flight
 }
 
-// flying is a part that is not acknowledged.
-type flying struct {
+// sentPart is a part that is not acknowledged.
+type sentPart struct {
 	at    time.Time
 	bytes int
 	// queued is what was in flight once it was sent, all of which arrives within its round trip.
@@ -39,25 +39,25 @@ type flying struct {
 
 func newWindow() window { return window{size: initialWindow, baseDelay: maxBaseDelay} }
 
-func (w *window) open() bool { return w.flightBytes < w.size }
+func (w *window) open() bool { return w.inFlightBytes < w.size }
 
 func (w *window) send(now time.Time, bytes int) {
 	if now.Sub(w.needed) > staleAfter {
 		w.size = min(w.size, initialWindow)
 	}
 	w.sent++
-	w.flightBytes += bytes
-	w.flight = append(w.flight, flying{now, bytes, w.flightBytes})
-	if w.flightBytes >= w.size/2 {
+	w.inFlightBytes += bytes
+	w.inFlight = append(w.inFlight, sentPart{now, bytes, w.inFlightBytes})
+	if w.inFlightBytes >= w.size/2 {
 		w.needed = now
 	}
 }
 
 // ack takes the acknowledgement of the oldest part in flight.
 func (w *window) ack(now time.Time) {
-	part := w.flight[0]
-	w.flight = w.flight[1:]
-	w.flightBytes -= part.bytes
+	part := w.inFlight[0]
+	w.inFlight = w.inFlight[1:]
+	w.inFlightBytes -= part.bytes
 	w.acked++
 
 	delay := now.Sub(part.at)

@@ -1,5 +1,5 @@
 // Command simulate runs many edge hosts in one process, for benchmarks and the console's tests.
-// They join, report and take deployments as real hosts do, but run nothing and invent their figures.
+// They join, report and take deployments as real hosts do, but run nothing and invent their statistics.
 //
 // Host i is called sim-NNNN, and has the labels role=rN, with N = i mod roles, and dc=ams or dc=fra.
 package main

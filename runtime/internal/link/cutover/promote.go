@@ -259,7 +259,7 @@ func copyLastPositions(ctx context.Context, p *promotion) error {
 	return nil
 }
 
-// copyLastOffsets follows the records, so that no offset is cut to a shorter log.
+// copyLastOffsets follows the records, so that no offset is clamped to a shorter log.
 func copyLastOffsets(ctx context.Context, p *promotion) error {
 	p.State.Checkpoints.Supersede(p.wanted, p.groups)
 	if err := cmp.Or(syncer.CopyCommits(ctx, p.Turn, p.groups), syncer.DropDeletedCommits(ctx, p.Turn, p.groups, p.wanted)); err != nil {

@@ -31,7 +31,7 @@ const (
 // checkTransactions runs while the source is watched. If the topics stay quiet and their copy is
 // whole, the outcomes that it reads are the last ones, and their records are here.
 func checkTransactions(ctx context.Context, p *promotion) error {
-	p.transactions = surveyTransactions(ctx, p.Session, p.moving, recordsHere(ctx, p.Session, p.moving))
+	p.transactions = planTransactions(ctx, p.Session, p.moving, recordsHere(ctx, p.Session, p.moving))
 	for topic, ids := range p.transactions.Open {
 		p.waitFor(topic, fmt.Errorf("a transaction is open at the source, of %s; stop a Flink job with a savepoint, which commits it", someIDs(ids)))
 	}
@@ -120,7 +120,7 @@ func recopyTransactions(ctx context.Context, p *promotion) error {
 		return nil
 	}
 	problems := len(p.Problems)
-	p.transactions = surveyTransactions(ctx, p.Session, promoted, recordsHere(ctx, p.Session, nil))
+	p.transactions = planTransactions(ctx, p.Session, promoted, recordsHere(ctx, p.Session, nil))
 	for _, refusal := range p.Problems[problems:] {
 		p.Note("transactional ids are not copied again: %s", refusal)
 	}
@@ -160,7 +160,7 @@ func InvalidateCommits(ctx context.Context, s *session.Session, mirrors []mirror
 // PlanTransactions notes what a link of mirrors would mean for transactional applications.
 func PlanTransactions(ctx context.Context, s *session.Session, mirrors []mirror.Topic) {
 	linked := slices.AppendSeq(slices.Clone(mirrors), maps.Values(s.View().Mirrors))
-	plan := surveyTransactions(ctx, s, mirrors, recordsHere(ctx, s, linked))
+	plan := planTransactions(ctx, s, mirrors, recordsHere(ctx, s, linked))
 	ids := plan.Used
 	if len(ids) == 0 {
 		for _, i := range plan.Imports {
@@ -176,8 +176,8 @@ func PlanTransactions(ctx context.Context, s *session.Session, mirrors []mirror.
 	}
 }
 
-// surveyTransactions plans the move of the ids that belong to mirrors, and names those that stay behind.
-func surveyTransactions(ctx context.Context, s *session.Session, mirrors []mirror.Topic, here copiedRecords) (plan txnPlan) {
+// planTransactions plans the move of the ids that belong to mirrors, and names those that stay behind.
+func planTransactions(ctx context.Context, s *session.Session, mirrors []mirror.Topic, here copiedRecords) (plan txnPlan) {
 	var source *txnSource
 	var err error
 	_ = backoff.Retry(ctx, cluster.Poll.For(cluster.StepTimeout), func() error {

@@ -189,7 +189,7 @@ func (c *cursor) compare(rules followRules, got fetched) (missing bool, err erro
 }
 
 // checkMissing decides on a last batch that the source lacks. Its leader epoch ends at epochEnd there.
-func (c *cursor) checkMissing(d mirror.Doubt, epochEnd int64) error {
+func (c *cursor) checkMissing(d mirror.Staleness, epochEnd int64) error {
 	switch end := int64(c.last.LastOffset()) + 1; {
 	case d.Restored(c.lastWritten()): // the source had the batch, but perhaps not its epoch
 		return nil
@@ -218,7 +218,7 @@ type skipStep struct {
 }
 
 // refused decides on a source that holds [start, end), and has refused the offset.
-func (c *cursor) refused(rules followRules, d mirror.Doubt, start, end int64) (step skipStep, err error) {
+func (c *cursor) refused(rules followRules, d mirror.Staleness, start, end int64) (step skipStep, err error) {
 	topic := rules.mirror.Topic
 	missed := max(int64(c.next), mirror.OffsetAt(rules.mirror.Starts, rules.index))
 	if missed == 0 {

@@ -65,7 +65,7 @@ func TestAFollowerGoesOnOnlyWhereTheSourceContinuesItsLog(t *testing.T) {
 		rules.compacted = c.compacted
 		step, err := f.answered(second(1), rules, fetched{offset: 9, end: int64(c.theirs.LastOffset()) + 1, batches: []record.Batch{c.theirs}})
 		if step.explain {
-			err = f.checkMissing(mirror.Doubt{Records: c.doubted}, 1<<24)
+			err = f.checkMissing(mirror.Staleness{Records: c.doubted}, 1<<24)
 		}
 		wantError(t, name, err, c.want)
 	}
@@ -95,20 +95,20 @@ func TestAFollowerLeavesTrimsAndPositionsToCheckpoints(t *testing.T) {
 
 func TestAFollowerThatTheLogStartHasOvertakenDeletesNothing(t *testing.T) {
 	for name, c := range map[string]struct {
-		topic    string
-		skipGaps bool
-		doubt    mirror.Doubt
-		want     string
+		topic     string
+		skipGaps  bool
+		staleness mirror.Staleness
+		want      string
 	}{
-		"retention":                       {"orders", false, mirror.Doubt{}, "--skip-gaps"},
-		"retention, with --skip-gaps":     {"orders", true, mirror.Doubt{}, ""},
-		"a log channel":                   {"sluice.channel.a.c", false, mirror.Doubt{}, ""},
+		"retention":                       {"orders", false, mirror.Staleness{}, "--skip-gaps"},
+		"retention, with --skip-gaps":     {"orders", true, mirror.Staleness{}, ""},
+		"a log channel":                   {"sluice.channel.a.c", false, mirror.Staleness{}, ""},
 		"an old backup that has expired":  {"orders", true, restores(5, 20), "only here"},
 		"a whole backup that has expired": {"orders", true, restores(10, 20), ""},
 	} {
 		f, rules := cursor{stable: 10, next: 10, last: batchAt(t, 9, "a")}, rulesOf(c.topic)
 		rules.link.SkipGaps = c.skipGaps
-		step, err := f.refused(rules, c.doubt, 20, 30)
+		step, err := f.refused(rules, c.staleness, 20, 30)
 		wantError(t, name, err, c.want)
 		wantEqual(t, name+": clear", step.clear, false)
 	}
@@ -118,7 +118,7 @@ func TestADeletedLeadingGapIsNoLoss(t *testing.T) {
 	rules := rulesOf("orders")
 	rules.first = 20
 	for start, want := range map[int64]string{20: "", 25: "the source deleted offsets 20 to 24 before they were copied"} {
-		step, err := new(cursor).refused(rules, mirror.Doubt{}, start, 30)
+		step, err := new(cursor).refused(rules, mirror.Staleness{}, start, 30)
 		wantError(t, "an empty copy", err, "")
 		wantEqual(t, "the finding", step.gap, want)
 	}
@@ -170,13 +170,13 @@ func TestARestoredSourceMayCompactWhatItHadAtTheBranch(t *testing.T) {
 }
 
 // restores takes pairs of seconds: up to when a restore has the state, and when it began.
-func restores(seconds ...int64) mirror.Doubt {
+func restores(seconds ...int64) mirror.Staleness {
 	followed := lineage.Founded("east")
 	source := followed
 	for pair := range slices.Chunk(seconds, 2) {
 		source = source.Begin(fmt.Sprint(pair), lineage.Restore, second(pair[0]), second(pair[1]), 0)
 	}
-	return mirror.DoubtAbout(linkmeta.Source{Lineage: followed}, linkmeta.Export{Lineage: source})
+	return mirror.StalenessOf(linkmeta.Source{Lineage: followed}, linkmeta.Export{Lineage: source})
 }
 
 func TestALogThatHasCaughtUpGetsATurnUntilItIsCompared(t *testing.T) {

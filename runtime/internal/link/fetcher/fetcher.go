@@ -242,7 +242,7 @@ func (f *Fetcher) round(ctx context.Context, source *cluster.Cluster, buffer *li
 	}
 	ctx, cancel := context.WithTimeout(ctx, cluster.RequestTimeout)
 	defer cancel()
-	doubts := sync.OnceValues(func() (mirror.Doubt, error) { return f.doubt(ctx, source) })
+	staleness := sync.OnceValues(func() (mirror.Staleness, error) { return f.staleness(ctx, source) })
 	var appends task.Group
 	var refused []*follower
 	for i, p := range claimed {
@@ -255,13 +255,13 @@ func (f *Fetcher) round(ctx context.Context, source *cluster.Cluster, buffer *li
 			p.fail(finding.AtSource("fetch", kerr.ErrorForCode(a.ErrorCode)))
 		default:
 			appends.Start(func() {
-				if err := p.take(ctx, source, doubts, positions[i], a); err != nil {
+				if err := p.take(ctx, source, staleness, positions[i], a); err != nil {
 					p.fail(err)
 				}
 			})
 		}
 	}
-	f.relocate(ctx, source, doubts, refused)
+	f.relocate(ctx, source, staleness, refused)
 	appends.Wait()
 	for i, a := range answers {
 		if a != nil && claimed[i].needsRecords(claimed[i].HighWatermark(), a.HighWatermark) {
@@ -273,20 +273,20 @@ func (f *Fetcher) round(ctx context.Context, source *cluster.Cluster, buffer *li
 	return len(claimed), behind
 }
 
-// doubts asks the source at most once in a round, and only if a follower cannot decide by itself.
-type doubts func() (mirror.Doubt, error)
+// stalenessFunc asks the source at most once in a round, and only if a follower cannot decide by itself.
+type stalenessFunc func() (mirror.Staleness, error)
 
-func (f *Fetcher) doubt(ctx context.Context, source *cluster.Cluster) (mirror.Doubt, error) {
+func (f *Fetcher) staleness(ctx context.Context, source *cluster.Cluster) (mirror.Staleness, error) {
 	followed := linkmeta.FindSource(f.View().Image, f.link.Name)
 	if len(followed.Lineage) == 0 {
-		return mirror.Doubt{}, nil
+		return mirror.Staleness{}, nil
 	}
 	e, err := source.Export(ctx, linkmeta.ExportRequest{Brief: true, Since: followed.Progress})
-	return mirror.DoubtAbout(followed, e), cmp.Or(finding.AtSource("describe the cluster", err), mirror.Unusable(e))
+	return mirror.StalenessOf(followed, e), cmp.Or(finding.AtSource("describe the cluster", err), mirror.Unusable(e))
 }
 
 // relocate finds out why the source has refused the followers' offsets.
-func (f *Fetcher) relocate(ctx context.Context, source *cluster.Cluster, doubts doubts, refused []*follower) {
+func (f *Fetcher) relocate(ctx context.Context, source *cluster.Cluster, staleness stalenessFunc, refused []*follower) {
 	var ids []partition.ID
 	for _, p := range refused {
 		ids = append(ids, p.ID())
@@ -297,7 +297,7 @@ func (f *Fetcher) relocate(ctx context.Context, source *cluster.Cluster, doubts 
 		p.checked = time.Time{}
 		err := finding.AtSource("list offsets", cmp.Or(startErr, endErr))
 		if err == nil {
-			err = p.outOfRange(ctx, doubts, starts[p.ID()], ends[p.ID()])
+			err = p.outOfRange(ctx, staleness, starts[p.ID()], ends[p.ID()])
 		}
 		if err != nil {
 			p.fail(err)

@@ -112,7 +112,7 @@ func (f *follower) batchFrom(offset record.Offset) (record.Batch, error) {
 }
 
 // take appends what the source has answered.
-func (f *follower) take(ctx context.Context, source *cluster.Cluster, doubts doubts, at cluster.Position, answer *kmsg.FetchResponseTopicPartition) error {
+func (f *follower) take(ctx context.Context, source *cluster.Cluster, staleness stalenessFunc, at cluster.Position, answer *kmsg.FetchResponseTopicPartition) error {
 	batches, err := cluster.Split(answer.RecordBatches)
 	if err != nil {
 		return finding.AtSource("read a batch", err)
@@ -123,7 +123,7 @@ func (f *follower) take(ctx context.Context, source *cluster.Cluster, doubts dou
 		return err
 	}
 	if step.explain {
-		if err := f.explainMissing(ctx, source, doubts); err != nil {
+		if err := f.explainMissing(ctx, source, staleness); err != nil {
 			return err
 		}
 	}
@@ -152,8 +152,8 @@ func (f *follower) take(ctx context.Context, source *cluster.Cluster, doubts dou
 }
 
 // explainMissing returns nil if the source has compacted the log's last batch away.
-func (f *follower) explainMissing(ctx context.Context, source *cluster.Cluster, doubts doubts) error {
-	d, err := doubts()
+func (f *follower) explainMissing(ctx context.Context, source *cluster.Cluster, staleness stalenessFunc) error {
+	d, err := staleness()
 	if err != nil {
 		return err
 	}
@@ -167,8 +167,8 @@ func (f *follower) explainMissing(ctx context.Context, source *cluster.Cluster, 
 }
 
 // outOfRange goes on after the source, which holds [start, end), has refused an offset.
-func (f *follower) outOfRange(ctx context.Context, doubts doubts, start, end int64) error {
-	d, err := doubts()
+func (f *follower) outOfRange(ctx context.Context, staleness stalenessFunc, start, end int64) error {
+	d, err := staleness()
 	if err != nil {
 		return err
 	}

@@ -39,7 +39,7 @@ const sampleFor = 2 * time.Second
 
 // Run answers link plan.
 func Run(ctx context.Context, s *session.Session, q linkapi.LinkRequest) (r linkapi.LinkResult, err error) {
-	topics, p, err := syncer.Survey(ctx, s, q)
+	topics, p, err := syncer.Scan(ctx, s, q)
 	if err != nil {
 		return r, err
 	}

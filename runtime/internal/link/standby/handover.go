@@ -71,8 +71,8 @@ func (h handover) currentAt(topic string, t forkedTopic) int64 {
 	return h.export.Mirrors[topic].Created
 }
 
-// yield is what makes the source's items win.
-type yield struct {
+// overrides is what makes the source's items win.
+type overrides struct {
 	finding.Findings
 	// copied has the sums to record as the link's last copy. A sync pass then replaces or deletes
 	// the local items that have them.
@@ -82,8 +82,8 @@ type yield struct {
 }
 
 // items compares the local items with the source's, and with what the source had copied from here.
-func (h handover) items(local, source linkmeta.Items) yield {
-	y := yield{copied: map[string]string{}}
+func (h handover) items(local, source linkmeta.Items) overrides {
+	y := overrides{copied: map[string]string{}}
 	base := cmp.Or(h.export.Secrets, new(linkmeta.Secrets)).Copied
 	for key, value := range local {
 		kind, name := linkmeta.SplitKey(key)

@@ -173,7 +173,7 @@ func (f *failback) dropWritten(ctx context.Context, written []mirror.Topic, acce
 
 // checkSourceHas returns nil if the source still has what was copied of stopped mirrors.
 func checkSourceHas(ctx context.Context, s *syncer.Turn, topics map[string]cluster.Topic, mirrors []mirror.Topic) error {
-	if mirror.DoubtAbout(s.FollowedSource(), s.Export).Records {
+	if mirror.StalenessOf(s.FollowedSource(), s.Export).Records {
 		return errors.New("the source was restored, and may be older than this standby")
 	}
 	for _, m := range mirrors {

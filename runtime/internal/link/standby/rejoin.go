@@ -109,7 +109,7 @@ func (t forkedTopic) plan(now time.Time) rejoin {
 	return rejoin{cuts: cuts}
 }
 
-// obstacle says why a partition cannot become equal to the source's by a cut, or "".
+// obstacle says why a partition cannot become equal to the source's by a truncation, or "".
 func (t forkedTopic) obstacle(f fork, now time.Time) string {
 	expired := t.retention >= 0 && !f.lastDeleted.IsZero() && now.Sub(f.lastDeleted) > t.retention
 	switch {
@@ -125,7 +125,7 @@ func (t forkedTopic) obstacle(f fork, now time.Time) string {
 	return ""
 }
 
-// cutsAfter returns the partition's cuts: those of earlier that still matter, and a new one.
+// cutsAfter returns the partition's truncations: those of earlier that still matter, and a new one.
 func (f fork) cutsAfter(earlier []linkapi.Cut) (cuts []linkapi.Cut) {
 	for _, c := range earlier {
 		c.To = min(c.To, f.branch)

@@ -56,7 +56,7 @@ func Reverse(ctx context.Context, s *syncer.Turn, q linkapi.LinkRequest) (r link
 		}
 	}
 	f := &failback{s: s, force: q.Force}
-	for _, step := range []func(context.Context) error{f.survey, f.checkUnused, f.begin, f.yieldItems, f.rejoinTopics, f.dropOwnOffsets, f.finish} {
+	for _, step := range []func(context.Context) error{f.scan, f.checkUnused, f.begin, f.yieldItems, f.rejoinTopics, f.dropOwnOffsets, f.finish} {
 		if err := step(ctx); err != nil {
 			return r, err
 		}
@@ -65,8 +65,8 @@ func Reverse(ctx context.Context, s *syncer.Turn, q linkapi.LinkRequest) (r link
 	return r, nil
 }
 
-// survey finds what the source has taken over. It changes nothing.
-func (f *failback) survey(ctx context.Context) error {
+// scan finds what the source has taken over. It changes nothing.
+func (f *failback) scan(ctx context.Context) error {
 	s := f.s
 	if fence := s.View().Fence(); fence.Set() && fence.By != ownership.ByLink {
 		return fmt.Errorf("this cluster is fenced for another reason: %s", fence.Why)
@@ -190,7 +190,7 @@ func (f *failback) seal(ctx context.Context, m mirror.Topic) (forkedTopic, error
 	return f.readFork(ctx, m)
 }
 
-// follow stores the cuts with the state, so that no partition copies without them.
+// follow stores the truncations with the state, so that no partition copies without them.
 func (f *failback) follow(ctx context.Context, m mirror.Topic, t forkedTopic, plan rejoin) error {
 	s := f.s
 	earlier := m.Earlier

@@ -36,8 +36,8 @@ func Store(ctx context.Context, s *Turn, changes ...controller.ObjectChange) err
 	return s.Save(ctx, changes...)
 }
 
-// Survey is what plan and create have in common. It changes nothing.
-func Survey(ctx context.Context, s *session.Session, q linkapi.LinkRequest) (topics map[string]cluster.Topic, p TopicPlan, err error) {
+// Scan is what plan and create have in common. It changes nothing.
+func Scan(ctx context.Context, s *session.Session, q linkapi.LinkRequest) (topics map[string]cluster.Topic, p TopicPlan, err error) {
 	if s.Link.Version != controller.ObjectAbsent {
 		return nil, p, fmt.Errorf("link %s exists; change it with sluice link update, or choose another name", q.Name)
 	}
@@ -68,7 +68,7 @@ func Survey(ctx context.Context, s *session.Session, q linkapi.LinkRequest) (top
 
 // Create stores a new link, and creates its topics and items.
 func Create(ctx context.Context, s *Turn, q linkapi.LinkRequest) (r linkapi.LinkResult, err error) {
-	_, p, err := Survey(ctx, s.Session, q)
+	_, p, err := Scan(ctx, s.Session, q)
 	if err != nil {
 		return r, err
 	}

@@ -345,8 +345,8 @@ func addGroupConfigs(ctx context.Context, s *session.Session, items linkmeta.Ite
 			s.Note("group %s: config %s=%s is not copied: %s", group, name, values[name], err)
 		}
 		for name := range usable {
-			if remark := configs.Group.Remark(name); remark != "" {
-				s.Note("group %s: config %s", group, remark)
+			if warning := configs.Group.Remark(name); warning != "" {
+				s.Note("group %s: config %s", group, warning)
 			}
 		}
 		if len(usable) > 0 {

@@ -36,7 +36,7 @@ func TestASourceIsDoubtedByItsLineageAndProgress(t *testing.T) {
 		"a new backup of an old backup": {restored(restored(current, 40), 101), linkmeta.Lacks, true, true},
 		"the same backup again":         {restored(first, 60), linkmeta.Lacks, true, true},
 	} {
-		d := mirror.DoubtAbout(followed, linkmeta.Export{Lineage: c.lineage, History: c.history})
+		d := mirror.StalenessOf(followed, linkmeta.Export{Lineage: c.lineage, History: c.history})
 		wantEqual(t, name, []bool{d.Records, d.Metadata}, []bool{c.records, c.metadata})
 	}
 }
@@ -61,7 +61,7 @@ func TestASourceThatHasCaughtUpWithItsTierIsAsNewAsThat(t *testing.T) {
 	founded := lineage.Founded("east")
 	restored := founded.Begin("files", lineage.Restore, second(10), second(40), 0)
 	followed := linkmeta.Source{Lineage: founded, Progress: linkmeta.Progress{Epoch: 9, At: second(20).UnixMilli()}}
-	wantEqual(t, "from the files alone", mirror.DoubtAbout(followed, linkmeta.Export{Lineage: restored}).Metadata, true)
+	wantEqual(t, "from the files alone", mirror.StalenessOf(followed, linkmeta.Export{Lineage: restored}).Metadata, true)
 	restored[1].CaughtUp = second(30)
-	wantEqual(t, "with the tier", mirror.DoubtAbout(followed, linkmeta.Export{Lineage: restored}).Metadata, false)
+	wantEqual(t, "with the tier", mirror.StalenessOf(followed, linkmeta.Export{Lineage: restored}).Metadata, false)
 }

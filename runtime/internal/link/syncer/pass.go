@@ -203,7 +203,7 @@ func (p *Pass) guard(ctx context.Context) error {
 		return err
 	}
 	followed := p.FollowedSource()
-	d := mirror.DoubtAbout(followed, p.Export)
+	d := mirror.StalenessOf(followed, p.Export)
 	uncompared := backoff.Retry(ctx, cluster.Poll.For(time.Until(p.next.since.Add(compareWait))), func() error {
 		p.AskCopy(ctx)
 		return p.next.uncompared(p.Copied)
@@ -226,8 +226,8 @@ func (p *Pass) guard(ctx context.Context) error {
 	if err := ahead.verdict(p.Link.Name, p.Export.Lineage); err != nil {
 		return err
 	}
-	unled := session.AllReported(p.Copied.Reports, p.Mirrors(linkapi.Mirroring)...)
-	if err = cmp.Or(err, p.groupsErr, p.offsetsErr, p.unread(), unled, uncompared); err != nil {
+	leaderless := session.AllReported(p.Copied.Reports, p.Mirrors(linkapi.Mirroring)...)
+	if err = cmp.Or(err, p.groupsErr, p.offsetsErr, p.unread(), leaderless, uncompared); err != nil {
 		return fmt.Errorf("the source may be older than this standby, and is being compared: %w", err)
 	}
 	return nil

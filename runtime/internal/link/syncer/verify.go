@@ -67,8 +67,8 @@ func Verify(ctx context.Context, s *session.Session, q linkapi.LinkRequest) (r l
 		}
 		if s.Fail(id.String(), err); err != nil {
 			c.result.Problem = finding.Describe(err)
-		} else if doubt, ok := before.Object(linkmeta.FindingKind, session.Unverified.Name(s.Link.Name, id)); ok {
-			_ = s.Put(ctx, session.Deletions([]controller.Object{doubt})...) // otherwise status asks for another verify
+		} else if unverified, ok := before.Object(linkmeta.FindingKind, session.Unverified.Name(s.Link.Name, id)); ok {
+			_ = s.Put(ctx, session.Deletions([]controller.Object{unverified})...) // otherwise status asks for another verify
 		}
 		r.Partitions, records = append(r.Partitions, c.result), records+c.records
 	}

@@ -134,7 +134,7 @@ func (t topic) askLeader(ctx context.Context, caller httpauth.Caller, path strin
 // position is the next offset to read in one incarnation of the topic.
 type position struct {
 	TopicID [16]byte
-	// Created distinguishes a topic that a link has cut, or copied again under its id.
+	// Created distinguishes a topic that a link has truncated, or copied again under its id.
 	Created record.Offset
 	Offset  record.Offset
 }

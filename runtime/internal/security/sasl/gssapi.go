@@ -76,7 +76,7 @@ func (e *kerberosExchange) Identity() Identity {
 		id := Identity{Principal: security.User(e.user), Expires: e.gss.Expires()}
 		// As in Kafka the client goes on as itself: kafka-python, for one, sends the service's name.
 		if err := e.gss.CheckAuthorizationID(); err != nil {
-			id.Remark = err.Error()
+			id.AuditDetail = err.Error()
 		}
 		return id
 	case e.gss.Client() != "":

@@ -31,11 +31,11 @@ type Exchange interface {
 
 // Identity is the result of a login.
 type Identity struct {
-	Remark    string // for the audit log
-	Principal security.Principal
-	Expires   time.Time // of the credential; zero if it has no end
-	Token     string    // the id of the delegation token that stands for Principal, if any
-	Password  *Password // nil unless it is a stored user
+	AuditDetail string // for the audit log
+	Principal   security.Principal
+	Expires     time.Time // of the credential; zero if it has no end
+	Token       string    // the id of the delegation token that stands for Principal, if any
+	Password    *Password // nil unless it is a stored user
 }
 
 // Plain is the name of the PLAIN mechanism (RFC 4616).

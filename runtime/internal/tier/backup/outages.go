@@ -87,7 +87,7 @@ func offlineIndexes(list []catalog.Offline, topic string) (indexes []int32) {
 	return indexes
 }
 
-// hasQuorum judges the last known leader by its ISR, nil if that is unknown: its ISR shrinks
+// hasQuorum decides from the ISR of the last known leader, nil if that is unknown: its ISR shrinks
 // seconds before it steps down and says so.
 func hasQuorum(inSync, replicas []int32) bool {
 	return inSync == nil || 2*len(inSync) > len(replicas)

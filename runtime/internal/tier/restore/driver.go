@@ -4,7 +4,7 @@
 // restorer, which takes its parts through the steps:
 //
 //	sourceFinder    source_finder.go  chooses the cluster in the store, and checks that it may be restored
-//	surveyor        survey.go         compares each partition with the store, and decides what becomes of it
+//	scanner         scan.go           compares each partition with the store, and decides what becomes of it
 //	topicRestorer   topics.go         deletes, creates and releases the topics
 //	recordRestorer  records.go        has the leaders copy the records
 //	itemRestorer    items.go          puts back the rest of the inventory

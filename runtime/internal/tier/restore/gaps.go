@@ -141,7 +141,7 @@ func (g gaps) next(p *partitionPlan) record.Offset {
 
 func (pl *plan) planUnlisted(t *topicPlan, earlier earlierRestores, now time.Time) {
 	for _, p := range t.parts {
-		if p.standing == unled {
+		if p.standing == leaderless {
 			addf(&pl.report.Notes, "%s-%d has no leader, so it gets no offset gap, and may give out offsets again", t.Name, p.Index)
 		} else if !p.local.Refilling { // that ends with a gap
 			p.point.Peak = p.local.Peak

@@ -86,7 +86,7 @@ func TestATopicThatOnlyASnapshotHasGetsAGapForItsAge(t *testing.T) {
 	var r plan
 	r.Generation, r.source.Written = "new", noon
 	p := &partitionPlan{standing: ahead, local: peer.Compared{Last: tierstore.BatchID{End: 20}, End: 20, Peak: 7, StoredAt: noon.Add(-time.Hour).UnixMilli()}}
-	r.planUnlisted(&topicPlan{action: keep, unlisted: true, parts: []*partitionPlan{p, {standing: unled}}}, earlierRestores{}, noon)
+	r.planUnlisted(&topicPlan{action: keep, unlisted: true, parts: []*partitionPlan{p, {standing: leaderless}}}, earlierRestores{}, noon)
 	want(t, "the refill", p.refill, &peer.Refill{Epoch: int32(lineage.TermGap(time.Hour)), Next: record.Offset(20 + lineage.Gap{Unseen: time.Hour}.Offsets(7))})
 	want(t, "notes on partitions without a leader", len(r.report.Notes), 1)
 }

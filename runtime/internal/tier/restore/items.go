@@ -88,7 +88,7 @@ func (pl *plan) items() (items []inventory.Item) {
 			case inventory.OfTopic(item.Kind) && item.Name == t.Name && t.deleted == nil:
 				items = append(items, item)
 			case item.Kind == linkapi.MirrorKind && item.Name == t.ID.String() && json.Unmarshal(item.Value, &m) == nil && m.State == linkapi.Promoted:
-				items = append(items, item) // it hides what a failback has cut
+				items = append(items, item) // it hides what a failback has truncated
 			}
 		}
 	}

@@ -21,12 +21,12 @@ import (
 type standing int
 
 const (
-	absent   standing = iota // the cluster has none, or one that this restore is filling
-	equal                    // each has the other's last records
-	ahead                    // the cluster has more
-	behind                   // the store has more
-	diverged                 // each has records that the other lacks
-	unled                    // no leader has answered
+	absent     standing = iota // the cluster has none, or one that this restore is filling
+	equal                      // each has the other's last records
+	ahead                      // the cluster has more
+	behind                     // the store has more
+	diverged                   // each has records that the other lacks
+	leaderless                 // no leader has answered
 )
 
 func standingOf(hasStores, storeHasOurs bool) standing {
@@ -136,7 +136,7 @@ func (t *topicPlan) reconcile() (conflict string) {
 			needsAll, hasMore = p, p
 		case p.standing == behind && !p.inPlace():
 			needsAll = cmp.Or(needsAll, p)
-		case p.standing == ahead, p.standing == unled:
+		case p.standing == ahead, p.standing == leaderless:
 			hasMore = cmp.Or(hasMore, p)
 		}
 	}
@@ -146,7 +146,7 @@ func (t *topicPlan) reconcile() (conflict string) {
 	case t.shrunk && hasMore == nil && damaged < 0:
 		t.action = replace
 	case needsAll == nil:
-	case hasMore != nil && hasMore.standing == unled:
+	case hasMore != nil && hasMore.standing == leaderless:
 		return fmt.Sprintf("the tier has newer records of %s-%d, and %[1]s-%[3]d has no leader", t.Name, needsAll.Index, hasMore.Index)
 	case hasMore != nil:
 		return fmt.Sprintf("only the tier has the records of %s-%d up to offset %d, and only this cluster those of %[1]s-%[4]d up to offset %d",
@@ -187,7 +187,7 @@ func (t *topicPlan) plan(p *partitionPlan, g gaps, newer, exact bool) {
 			end = min(end, job.End)
 		}
 		p.refill = &job
-	case p.standing == unled:
+	case p.standing == leaderless:
 		p.row.Problem = "it has no leader, so it was not compared with the tier"
 		return
 	default:

@@ -88,7 +88,7 @@ func TestATopicIsReplacedOnlyIfTheStoreHasAllOfIt(t *testing.T) {
 	want(t, "both, and tiered", reconcile(true, "", ahead, behind), []any{keep, false})
 	want(t, "both", reconcile(false, "", ahead, behind), []any{keep, true})
 	want(t, "diverged", reconcile(true, "", diverged), []any{keep, true})
-	want(t, "not compared", reconcile(false, "", behind, unled), []any{keep, true})
+	want(t, "not compared", reconcile(false, "", behind, leaderless), []any{keep, true})
 	shrunk := topicPlan{shrunk: true, parts: []*partitionPlan{{standing: equal}}}
 	shrunk.reconcile()
 	want(t, "shrunk since", shrunk.action, replace)

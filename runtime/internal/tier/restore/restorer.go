@@ -33,7 +33,7 @@ type restorer struct {
 	plan     *plan
 	progress *progress
 	finder   *sourceFinder
-	surveyor *surveyor
+	scanner  *scanner
 	topics   *topicRestorer
 	records  *recordRestorer
 	items    *itemRestorer
@@ -44,11 +44,11 @@ func newRestorer(e *Env, pl *plan, p *progress) *restorer {
 	topics := &topicRestorer{plan: pl, progress: p, cluster: e.Cluster, peers: e.Peers, tier: e.Tier, ends: e.Ends, backup: e.Backup}
 	return &restorer{
 		Env: e, plan: pl, progress: p, topics: topics,
-		finder:   &sourceFinder{plan: pl, progress: p, cluster: e.Cluster, peers: e.Peers, guard: e.Guard, catalogs: e.Catalogs, ends: e.Ends, log: e.Log},
-		surveyor: &surveyor{plan: pl, progress: p, cluster: e.Cluster, peers: e.Peers, tier: e.Tier, tierOptions: e.TierOptions, catalogs: e.Catalogs, ends: e.Ends},
-		records:  &recordRestorer{plan: pl, progress: p, peers: e.Peers, topics: topics},
-		items:    &itemRestorer{plan: pl, progress: p, cluster: e.Cluster},
-		groups:   &groupRestorer{plan: pl, progress: p, client: e.Client},
+		finder:  &sourceFinder{plan: pl, progress: p, cluster: e.Cluster, peers: e.Peers, guard: e.Guard, catalogs: e.Catalogs, ends: e.Ends, log: e.Log},
+		scanner: &scanner{plan: pl, progress: p, cluster: e.Cluster, peers: e.Peers, tier: e.Tier, tierOptions: e.TierOptions, catalogs: e.Catalogs, ends: e.Ends},
+		records: &recordRestorer{plan: pl, progress: p, peers: e.Peers, topics: topics},
+		items:   &itemRestorer{plan: pl, progress: p, cluster: e.Cluster},
+		groups:  &groupRestorer{plan: pl, progress: p, client: e.Client},
 	}
 }
 
@@ -65,7 +65,7 @@ func (r *restorer) run(ctx context.Context) error {
 		r.plan.report.Repeated = true
 		return nil
 	}
-	steps := []func(context.Context) error{r.finder.awaitDeleted, r.finder.findSource, r.finder.checkDirection, r.finder.checkOriginal, r.surveyor.survey}
+	steps := []func(context.Context) error{r.finder.awaitDeleted, r.finder.findSource, r.finder.checkDirection, r.finder.checkOriginal, r.scanner.scan}
 	if !r.plan.DryRun {
 		steps = append(steps,
 			r.finder.checkUnchanged, r.begin, r.records.protectTrimmed, r.items.restoreDefaults, r.topics.dropReplacedTails, r.topics.prepareTopics, r.groups.rewindGroups,
@@ -232,16 +232,16 @@ func (r *restorer) skipInUnlisted(ctx context.Context) error {
 			continue
 		}
 		t := &topicPlan{TopicSpec: here.Spec(), action: keep, unlisted: true}
-		t.addParts(unled)
+		t.addParts(leaderless)
 		unlisted.topics = append(unlisted.topics, t)
 		if err := r.topics.mark(ctx, t.ID, false); err != nil {
 			return err
 		}
 	}
-	if err := rest.surveyor.comparePartitions(ctx); err != nil || unlisted.topics == nil {
+	if err := rest.scanner.comparePartitions(ctx); err != nil || unlisted.topics == nil {
 		return err
 	}
-	earlier := r.surveyor.readEarlierRestores(ctx)
+	earlier := r.scanner.readEarlierRestores(ctx)
 	for _, t := range unlisted.topics {
 		r.plan.planUnlisted(t, earlier, time.Now())
 	}

@@ -114,7 +114,7 @@ func (o takeOver) abandonStore(ctx context.Context, v *metadata.View, q tierapi.
 	case !q.Confirm || !q.AcceptLoss:
 		return taken, tierapi.Refusal("the tier has nothing of this cluster; check --tier, or start over in it with --accept-loss --yes")
 	}
-	taken.Anew = true
+	taken.Recreated = true
 	if err := o.Cluster.ForgetStore(ctx); err != nil {
 		return taken, err
 	}

@@ -163,6 +163,6 @@ type TierTakenOver struct {
 	Sources []string `json:"sources"` // directories of the store
 	// Unused describes the records there that this cluster does not have, and so deletes.
 	Unused []string `json:"unused,omitempty"`
-	// Anew says that the store had lost the cluster's files, and that it begins anew there.
-	Anew bool `json:"anew,omitempty"`
+	// Recreated says that the store had lost the cluster's files, and that it starts over there.
+	Recreated bool `json:"anew,omitempty"`
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // backupKey tells a partition's backups apart. A log with another key may have other records at
-// the same offsets, and so is uploaded anew.
+// the same offsets, and so is uploaded again.
 type backupKey struct {
 	in         tierstore.IncarnationID
 	generation string
@@ -159,7 +159,7 @@ func (j *job) uploadBackup(b backupRange) error {
 		return tierstore.ErrReplaced
 	}
 	limit := j.objectBytes()
-	return j.withBuffer(min(j.log.Size(), limit), func(buf []byte) error { // it may begin anew
+	return j.withBuffer(min(j.log.Size(), limit), func(buf []byte) error { // it may start over
 		replaced, err := b.backup.Upload(j.ctx, limit, buf)
 		if err != nil {
 			return err

@@ -276,9 +276,9 @@ func (c *component) feeds(other *component) bool {
 	return c.category == kinds.Channel && other.category == kinds.Sink && slices.Contains(other.Channels, c.Name)
 }
 
-// feed gives the component its feeder. batch bounds the events of one call; 0 is no limit.
-func (c *component) feed(f feeder, batch int, acknowledges, rereads bool) {
-	c.source = &Source{Ref: c.ref(), Kind: c.Kind.Name, Acknowledges: acknowledges, Rereads: rereads, feeder: f, batch: batch}
+// feed gives the component its producer. batch bounds the events of one call; 0 is no limit.
+func (c *component) feed(f producer, batch int, acknowledges, rereads bool) {
+	c.source = &Source{Ref: c.ref(), Kind: c.Kind.Name, Acknowledges: acknowledges, Rereads: rereads, producer: f, batch: batch}
 	c.onClose(f.close)
 }
 

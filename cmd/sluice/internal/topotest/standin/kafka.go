@@ -213,7 +213,7 @@ func kafkaSource(c *component) {
 		return
 	}
 	c.fromStart("kafka.consumer.auto.offset.reset", "latest")
-	f := &kafkaFeeder{topic: c.topics()[0], topicHeader: c.Settings.String("topicHeader"), flumeFormat: c.Settings.Bool("useFlumeEventFormat"),
+	f := &kafkaProducer{topic: c.topics()[0], topicHeader: c.Settings.String("topicHeader"), flumeFormat: c.Settings.Bool("useFlumeEventFormat"),
 		headers: map[string]string{}}
 	for _, name := range c.Settings.Keys("header.") {
 		f.headers[name] = c.Settings.String("header." + name)
@@ -227,14 +227,14 @@ func topicChannel(c *component) {
 		return
 	}
 	c.fromStart("start", "earliest")
-	c.produce(&kafkaFeeder{topic: c.topics()[0]}, c.r.Brokers)
+	c.produce(&kafkaProducer{topic: c.topics()[0]}, c.r.Brokers)
 }
 
 func kafkaChannel(c *component) {
 	brokers, topic, flumeFormat := c.useBroker(), c.topics()[0], c.Settings.Bool("parseAsFlumeEvent")
 	c.fromStart("kafka.consumer.auto.offset.reset", "earliest")
 	if !c.hasNeighbour(kinds.Source) {
-		c.produce(&kafkaFeeder{topic: topic, flumeFormat: flumeFormat, headers: map[string]string{}}, brokers)
+		c.produce(&kafkaProducer{topic: topic, flumeFormat: flumeFormat, headers: map[string]string{}}, brokers)
 	}
 	if !c.hasNeighbour(kinds.Sink) {
 		c.consume(brokers, flumeFormat, func(name string) bool { return name == topic })

@@ -24,9 +24,9 @@ func quickClient(brokers []string, options ...kgo.Opt) (*kgo.Client, error) {
 		kgo.RetryBackoffFn(func(int) time.Duration { return soon }))...)
 }
 
-// kafkaFeeder produces to the topic of a source or channel. The headers key and timestamp
+// kafkaProducer produces to the topic of a source or channel. The headers key and timestamp
 // become those of the record.
-type kafkaFeeder struct {
+type kafkaProducer struct {
 	client      *kgo.Client
 	topic       string
 	topicHeader string            // names another topic
@@ -34,7 +34,7 @@ type kafkaFeeder struct {
 	headers     map[string]string // the record header for an event header; nil passes all
 }
 
-func (c *component) produce(f *kafkaFeeder, brokers []string) {
+func (c *component) produce(f *kafkaProducer, brokers []string) {
 	if len(brokers) == 0 {
 		return
 	}
@@ -55,7 +55,7 @@ func (c *component) produce(f *kafkaFeeder, brokers []string) {
 	}
 }
 
-func (f *kafkaFeeder) check(e Event) error {
+func (f *kafkaProducer) check(e Event) error {
 	if f.flumeFormat || f.headers == nil {
 		return nil
 	}
@@ -66,7 +66,7 @@ func (f *kafkaFeeder) check(e Event) error {
 	return onlyHeaders(e, "a Kafka record", allowed...)
 }
 
-func (f *kafkaFeeder) record(e Event) *kgo.Record {
+func (f *kafkaProducer) record(e Event) *kgo.Record {
 	r := &kgo.Record{Topic: f.topic, Value: []byte(e.Body)}
 	if f.flumeFormat {
 		event := slabOf(e)
@@ -89,7 +89,7 @@ func (f *kafkaFeeder) record(e Event) *kgo.Record {
 	return r
 }
 
-func (f *kafkaFeeder) send(ctx context.Context, events []Event, outcomes []Outcome) error {
+func (f *kafkaProducer) send(ctx context.Context, events []Event, outcomes []Outcome) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	type result struct {
@@ -116,7 +116,7 @@ func (f *kafkaFeeder) send(ctx context.Context, events []Event, outcomes []Outco
 	return failure
 }
 
-func (f *kafkaFeeder) close() error {
+func (f *kafkaProducer) close() error {
 	f.client.Close()
 	return nil
 }

@@ -16,14 +16,14 @@ import (
 )
 
 // serveHTTP starts a server for a sink, and returns its URL. handle turns the body of a POST
-// into the JSON answer. Any other request gets greeting.
-func (c *component) serveHTTP(greeting string, handle func(body []byte) (answer string, err error)) string {
+// into the JSON answer. Any other request gets otherAnswer.
+func (c *component) serveHTTP(otherAnswer string, handle func(body []byte) (answer string, err error)) string {
 	listener, err := net.Listen("tcp", loopback+":0")
 	if !c.ok(err) {
 		return ""
 	}
 	server := &http.Server{ReadHeaderTimeout: callTimeout, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		answer := greeting
+		answer := otherAnswer
 		if r.Method == http.MethodPost {
 			body, err := readBody(w, r)
 			if err == nil {

@@ -39,13 +39,13 @@ type Source struct {
 	// Sinks are those at which its events can end, across the agents of the topology.
 	Sinks []*Sink
 
-	mu     sync.Mutex
-	feeder feeder
-	batch  int // the most events of one call to the feeder; 0 is no limit
+	mu       sync.Mutex
+	producer producer
+	batch    int // the most events of one call to the producer; 0 is no limit
 }
 
-// feeder speaks the protocol of one source.
-type feeder interface {
+// producer speaks the protocol of one source.
+type producer interface {
 	// check says why the protocol cannot carry e.
 	check(e Event) error
 	// send sets the outcomes, which begin as Refused.
@@ -54,7 +54,7 @@ type feeder interface {
 }
 
 // Check says why the source's protocol cannot carry e, such as headers for netcat.
-func (s *Source) Check(e Event) error { return s.feeder.check(e) }
+func (s *Source) Check(e Event) error { return s.producer.check(e) }
 
 // Send sends events once and in order, connecting first if need be. It returns an outcome
 // for each, and an error if any is Refused or Unknown; the caller may send those again, as
@@ -71,7 +71,7 @@ func (s *Source) Send(ctx context.Context, events []Event) ([]Outcome, error) {
 	size := cmp.Or(s.batch, len(events))
 	for start := 0; start < len(events); start += size {
 		end := min(start+size, len(events))
-		if err := s.feeder.send(ctx, events[start:end], outcomes[start:end]); err != nil {
+		if err := s.producer.send(ctx, events[start:end], outcomes[start:end]); err != nil {
 			return outcomes, err
 		}
 	}

@@ -16,8 +16,8 @@ import (
 // fileHeader is the header by which a test names the file that an event is written to.
 const fileHeader = "file"
 
-// tailFeeder appends lines to the files of a taildir source. root stands for "/".
-type tailFeeder struct {
+// tailProducer appends lines to the files of a taildir source. root stands for "/".
+type tailProducer struct {
 	root, file string
 	encode     func(string) []byte
 }
@@ -25,7 +25,7 @@ type tailFeeder struct {
 var wildcards = strings.NewReplacer("**/", "", "**", "test", "*", "test", "?", "x")
 
 func taildirSource(c *component) {
-	f := &tailFeeder{root: c.dir("root"), encode: c.encoder("inputCharset")}
+	f := &tailProducer{root: c.dir("root"), encode: c.encoder("inputCharset")}
 	for _, group := range c.Settings.List("filegroups") {
 		property := "filegroups." + group
 		if !c.Settings.Has(property) {
@@ -74,7 +74,7 @@ func (c *component) restorePath(root, production string) {
 
 // swapForTaildir stands in for a source that stores its position with its events.
 func swapForTaildir(c *component) {
-	f := &tailFeeder{root: c.dir("root"), file: "events", encode: c.encoder("inputCharset")}
+	f := &tailProducer{root: c.dir("root"), file: "events", encode: c.encoder("inputCharset")}
 	c.values["type"], c.values["batchSize"] = "taildir", c.swappedBatchSize()
 	c.values["filegroups"], c.values["filegroups.all"] = "all", f.root+"/.*"
 	c.values["positionFile"] = filepath.Join(c.dir("state"), "position.json")
@@ -83,9 +83,9 @@ func swapForTaildir(c *component) {
 	c.feed(f, 0, true, true)
 }
 
-func (f *tailFeeder) check(e Event) error { return onlyHeaders(e, "a file", fileHeader) }
+func (f *tailProducer) check(e Event) error { return onlyHeaders(e, "a file", fileHeader) }
 
-func (f *tailFeeder) send(_ context.Context, events []Event, outcomes []Outcome) error {
+func (f *tailProducer) send(_ context.Context, events []Event, outcomes []Outcome) error {
 	fileOf := func(e Event) string { return cmp.Or(e.Headers[fileHeader], f.file) }
 	return eachRun(events, outcomes, fileOf, func(file string, events []Event, outcomes []Outcome) error {
 		if !strings.Contains(file, "/") {
@@ -108,7 +108,7 @@ func (f *tailFeeder) send(_ context.Context, events []Event, outcomes []Outcome)
 	})
 }
 
-func (*tailFeeder) close() error { return nil }
+func (*tailProducer) close() error { return nil }
 
 func lines(events []Event) string {
 	var text strings.Builder
@@ -118,8 +118,8 @@ func lines(events []Event) string {
 	return text.String()
 }
 
-// spoolFeeder moves a finished file into a spool directory for each batch.
-type spoolFeeder struct {
+// spoolProducer moves a finished file into a spool directory for each batch.
+type spoolProducer struct {
 	dir, staging string
 	pattern      string // of the files' names
 	count        int
@@ -128,7 +128,7 @@ type spoolFeeder struct {
 
 func spooldirSource(c *component) {
 	encode := c.encoder("inputCharset")
-	f := &spoolFeeder{dir: c.dir("spool"), staging: c.dir("staging"), pattern: c.Settings.String("includePattern"),
+	f := &spoolProducer{dir: c.dir("spool"), staging: c.dir("staging"), pattern: c.Settings.String("includePattern"),
 		content: func(events []Event) []byte { return encode(lines(events)) }}
 	c.values["spoolDir"], c.values["trackerDir"], c.values["quietPeriod"] = f.dir, c.dir("tracker"), "0"
 	store, dir := splitStore(c.Settings.String("spoolDir"))
@@ -153,14 +153,14 @@ func spooldirSource(c *component) {
 }
 
 // name sorts by n, which decides between files of the same age.
-func (f *spoolFeeder) name(n int) string {
+func (f *spoolProducer) name(n int) string {
 	name, _ := Sample(f.pattern, fmt.Sprintf("%08d", n))
 	return name
 }
 
-func (f *spoolFeeder) check(e Event) error { return onlyHeaders(e, "a file", fileHeader) }
+func (f *spoolProducer) check(e Event) error { return onlyHeaders(e, "a file", fileHeader) }
 
-func (f *spoolFeeder) send(_ context.Context, events []Event, outcomes []Outcome) error {
+func (f *spoolProducer) send(_ context.Context, events []Event, outcomes []Outcome) error {
 	fileOf := func(e Event) string { return e.Headers[fileHeader] }
 	return eachRun(events, outcomes, fileOf, func(name string, events []Event, outcomes []Outcome) error {
 		f.count++
@@ -176,4 +176,4 @@ func (f *spoolFeeder) send(_ context.Context, events []Event, outcomes []Outcome
 	})
 }
 
-func (*spoolFeeder) close() error { return nil }
+func (*spoolProducer) close() error { return nil }

@@ -16,8 +16,8 @@ import (
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
-// httpFeeder posts each batch in one request.
-type httpFeeder struct {
+// httpProducer posts each batch in one request.
+type httpProducer struct {
 	client *http.Client
 	url    string
 	json   bool
@@ -25,19 +25,19 @@ type httpFeeder struct {
 	encode func([]Event) (query string, body []byte, err error)
 }
 
-func newHTTPFeeder(url string, isJSON bool, encode func([]Event) (string, []byte, error)) *httpFeeder {
+func newHTTPProducer(url string, isJSON bool, encode func([]Event) (string, []byte, error)) *httpProducer {
 	// A Transport of its own uses no proxy.
-	return &httpFeeder{&http.Client{Transport: &http.Transport{}, Timeout: callTimeout}, url, isJSON, encode}
+	return &httpProducer{&http.Client{Transport: &http.Transport{}, Timeout: callTimeout}, url, isJSON, encode}
 }
 
-func (f *httpFeeder) check(e Event) error {
+func (f *httpProducer) check(e Event) error {
 	if f.json && !utf8.ValidString(e.Body) {
 		return errors.New("this source is fed with JSON, so a body must be UTF-8")
 	}
 	return nil
 }
 
-func (f *httpFeeder) send(ctx context.Context, events []Event, outcomes []Outcome) error {
+func (f *httpProducer) send(ctx context.Context, events []Event, outcomes []Outcome) error {
 	query, body, err := f.encode(events)
 	if err != nil {
 		return err
@@ -68,7 +68,7 @@ func (f *httpFeeder) send(ctx context.Context, events []Event, outcomes []Outcom
 	return fmt.Errorf("the source answered %s: %q", response.Status, bytes.TrimSpace(text))
 }
 
-func (f *httpFeeder) close() error {
+func (f *httpProducer) close() error {
 	f.client.CloseIdleConnections()
 	return nil
 }
@@ -99,24 +99,24 @@ func httpSource(c *component) {
 	address := "http://" + c.listen("bind") + "/"
 	switch c.part(kinds.Handler, "handler") {
 	case "blob":
-		c.feed(newHTTPFeeder(address, false, encodeBlob), 1, true, false)
+		c.feed(newHTTPProducer(address, false, encodeBlob), 1, true, false)
 		return
 	case "json":
 	default:
 		c.changed("handler", "the JSON handler")
 	}
-	c.feed(newHTTPFeeder(address, true, encodeJSON), c.batchSize(), true, false)
+	c.feed(newHTTPProducer(address, true, encodeJSON), c.batchSize(), true, false)
 }
 
 // swapForHTTP stands in for a source that acknowledges events once its channels have them.
 func swapForHTTP(c *component) {
 	c.values["type"] = "http"
 	c.changed("type", "an http source")
-	c.feed(newHTTPFeeder("http://"+c.listen("bind")+"/", true, encodeJSON), c.batchSize(), true, false)
+	c.feed(newHTTPProducer("http://"+c.listen("bind")+"/", true, encodeJSON), c.batchSize(), true, false)
 }
 
 func otlpSource(c *component) {
-	c.feed(newHTTPFeeder("http://"+c.listen("bind")+"/v1/logs", true, encodeOTLP), c.batchSize(), true, false)
+	c.feed(newHTTPProducer("http://"+c.listen("bind")+"/v1/logs", true, encodeOTLP), c.batchSize(), true, false)
 }
 
 // encodeOTLP maps headers to fields as docs/pipelines/otlp.md does, for the most common ones.

@@ -20,10 +20,10 @@ var commonFields = []string{
 	"_PID", "_UID", "_GID", "_COMM", "_EXE", "_TRANSPORT", "MESSAGE_ID", "CONTAINER_NAME",
 }
 
-// journalFeeder writes each entry as a line of JSON, which a taildir source
+// journalProducer writes each entry as a line of JSON, which a taildir source
 // reads and an expr interceptor unpacks. Only systemd can write a journal.
-type journalFeeder struct {
-	*tailFeeder
+type journalProducer struct {
+	*tailProducer
 	headers         []string // that the source makes
 	units, excluded journalfilter.Units
 	priorities      []string
@@ -31,8 +31,8 @@ type journalFeeder struct {
 
 func swapForJournalFile(c *component) {
 	swapForTaildir(c)
-	f := &journalFeeder{tailFeeder: c.source.feeder.(*tailFeeder), headers: []string{"timestamp"}}
-	c.source.feeder = f
+	f := &journalProducer{tailProducer: c.source.producer.(*tailProducer), headers: []string{"timestamp"}}
+	c.source.producer = f
 	var unitsErr, excludedErr, priorityErr error
 	f.units, unitsErr = journalfilter.ParseUnits(c.Settings.List("units"))
 	f.excluded, excludedErr = journalfilter.ParseUnits(c.Settings.List("excludeUnits"))
@@ -57,7 +57,7 @@ func swapForJournalFile(c *component) {
 	}
 }
 
-func (f *journalFeeder) check(e Event) error {
+func (f *journalProducer) check(e Event) error {
 	if !utf8.ValidString(e.Body) {
 		return errors.New("the stand-in of a journal is fed with JSON, so a body must be UTF-8")
 	}
@@ -67,7 +67,7 @@ func (f *journalFeeder) check(e Event) error {
 }
 
 // accepts applies the source's filter to the fields that the test has given.
-func (f *journalFeeder) accepts(fields map[string]string) bool {
+func (f *journalProducer) accepts(fields map[string]string) bool {
 	if priority, given := fields["PRIORITY"]; given && f.priorities != nil && !slices.Contains(f.priorities, priority) {
 		return false
 	}
@@ -75,7 +75,7 @@ func (f *journalFeeder) accepts(fields map[string]string) bool {
 	return !given || !f.excluded.Match(unit) && (f.units == nil || f.units.Match(unit))
 }
 
-func (f *journalFeeder) send(ctx context.Context, events []Event, outcomes []Outcome) error {
+func (f *journalProducer) send(ctx context.Context, events []Event, outcomes []Outcome) error {
 	encoded := make([]Event, len(events))
 	for i, e := range events {
 		fields := map[string]string{"timestamp": strconv.FormatInt(time.Now().UnixMilli(), 10)}
@@ -86,5 +86,5 @@ func (f *journalFeeder) send(ctx context.Context, events []Event, outcomes []Out
 		}
 		encoded[i].Body = string(line)
 	}
-	return f.tailFeeder.send(ctx, encoded, outcomes)
+	return f.tailProducer.send(ctx, encoded, outcomes)
 }

@@ -109,8 +109,8 @@ func onlyHeaders(e Event, who string, allowed ...string) error {
 	return nil
 }
 
-// lineFeeder writes lines to a TCP port, and reads netcat's answers if there are any.
-type lineFeeder struct {
+// lineProducer writes lines to a TCP port, and reads netcat's answers if there are any.
+type lineProducer struct {
 	lineFormat
 	link
 	encode   func(string) []byte
@@ -119,8 +119,8 @@ type lineFeeder struct {
 	gone     chan struct{} // closed when the source has closed a connection without answers
 }
 
-func newLineFeeder(address string, format lineFormat, encode func(string) []byte, answered bool) *lineFeeder {
-	f := &lineFeeder{lineFormat: format, encode: encode, answered: answered}
+func newLineProducer(address string, format lineFormat, encode func(string) []byte, answered bool) *lineProducer {
+	f := &lineProducer{lineFormat: format, encode: encode, answered: answered}
 	f.link = link{address: address, opened: func(conn net.Conn) error {
 		if f.answers = bufio.NewReader(conn); !answered {
 			// As rsyslog does, notice a closed connection before writing to it.
@@ -136,7 +136,7 @@ func newLineFeeder(address string, format lineFormat, encode func(string) []byte
 	return f
 }
 
-func (f *lineFeeder) send(ctx context.Context, events []Event, outcomes []Outcome) error {
+func (f *lineProducer) send(ctx context.Context, events []Event, outcomes []Outcome) error {
 	if task.Closed(f.gone) {
 		_ = f.close() // the source has closed it
 	}
@@ -163,7 +163,7 @@ func (f *lineFeeder) send(ctx context.Context, events []Event, outcomes []Outcom
 	})
 }
 
-func (f *lineFeeder) readAnswers(outcomes []Outcome) (refusal error) {
+func (f *lineProducer) readAnswers(outcomes []Outcome) (refusal error) {
 	for i := range outcomes {
 		line, err := f.answers.ReadString('\n')
 		switch line = strings.Trim(line, "\x00\n"); { // UTF-16 pads with NUL
@@ -178,8 +178,8 @@ func (f *lineFeeder) readAnswers(outcomes []Outcome) (refusal error) {
 	return refusal
 }
 
-// udpFeeder sends a datagram for each event. Like a real sender it does not learn whether anybody listens.
-type udpFeeder struct {
+// udpProducer sends a datagram for each event. Like a real sender it does not learn whether anybody listens.
+type udpProducer struct {
 	lineFormat
 	conn net.PacketConn
 	to   net.Addr
@@ -191,11 +191,11 @@ func (c *component) feedUDP(address string, format lineFormat) {
 		return
 	}
 	if conn, err := net.ListenPacket("udp", loopback+":0"); c.ok(err) {
-		c.feed(&udpFeeder{format, conn, to}, 0, false, false)
+		c.feed(&udpProducer{format, conn, to}, 0, false, false)
 	}
 }
 
-func (f *udpFeeder) send(ctx context.Context, events []Event, outcomes []Outcome) error {
+func (f *udpProducer) send(ctx context.Context, events []Event, outcomes []Outcome) error {
 	for i, e := range events {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -208,11 +208,11 @@ func (f *udpFeeder) send(ctx context.Context, events []Event, outcomes []Outcome
 	return nil
 }
 
-func (f *udpFeeder) close() error { return f.conn.Close() }
+func (f *udpProducer) close() error { return f.conn.Close() }
 
 func netcatSource(c *component) {
 	answered := c.Settings.Bool("ack-every-event")
-	c.feed(newLineFeeder(c.listen("bind"), plainLine, c.encoder("encoding"), answered), batchMax, answered, false)
+	c.feed(newLineProducer(c.listen("bind"), plainLine, c.encoder("encoding"), answered), batchMax, answered, false)
 }
 
 func netcatUDPSource(c *component) { c.feedUDP(c.listen("bind"), plainLine) }
@@ -221,5 +221,5 @@ func netcatUDPSource(c *component) { c.feedUDP(c.listen("bind"), plainLine) }
 func swapForNetcat(c *component) {
 	c.values["type"], c.values["ack-every-event"], c.values["max-line-length"] = "netcat", "false", "1048576"
 	c.changed("type", "a netcat source that does not acknowledge")
-	c.feed(newLineFeeder(c.listen("bind"), plainLine, c.encoder("encoding"), false), batchMax, false, false)
+	c.feed(newLineProducer(c.listen("bind"), plainLine, c.encoder("encoding"), false), batchMax, false, false)
 }

@@ -16,14 +16,14 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// rpcFeeder calls appendBatch of an avro or thrift source.
-type rpcFeeder struct {
+// rpcProducer calls appendBatch of an avro or thrift source.
+type rpcProducer struct {
 	link
 	call func(batch *record.Slab, deadline time.Time) (status string, err error)
 }
 
 func rpcSource(c *component) {
-	f := &rpcFeeder{}
+	f := &rpcProducer{}
 	deflate := avrorpc.Deflates(c.Settings.String("compression-type"))
 	compact := !strings.EqualFold(c.Settings.String("protocol"), "binary")
 	f.link = link{address: c.listen("bind"), opened: func(conn net.Conn) (err error) {
@@ -65,9 +65,9 @@ func thriftCall(client *thriftrpc.Client) func(*record.Slab, time.Time) (string,
 	}
 }
 
-func (*rpcFeeder) check(Event) error { return nil }
+func (*rpcProducer) check(Event) error { return nil }
 
-func (f *rpcFeeder) send(ctx context.Context, events []Event, outcomes []Outcome) error {
+func (f *rpcProducer) send(ctx context.Context, events []Event, outcomes []Outcome) error {
 	batch := slabOf(events...)
 	defer batch.Release()
 	return f.use(ctx, func(_ net.Conn, deadline time.Time) error {

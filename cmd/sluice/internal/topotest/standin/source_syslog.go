@@ -38,20 +38,20 @@ func syslogMessage(e Event) string {
 }
 
 func syslogTCPSource(c *component) {
-	c.feed(newLineFeeder(c.listen("host"), syslogLine, c.encoder("charset"), false), batchMax, false, false)
+	c.feed(newLineProducer(c.listen("host"), syslogLine, c.encoder("charset"), false), batchMax, false, false)
 }
 
 func syslogUDPSource(c *component) { c.feedUDP(c.listen("host"), syslogLine) }
 
-// multiportFeeder sends to the first port, or to the one that an event's port header names.
-type multiportFeeder struct {
+// multiportProducer sends to the first port, or to the one that an event's port header names.
+type multiportProducer struct {
 	header, first string
-	ports         map[string]*lineFeeder // by the port in production
+	ports         map[string]*lineProducer // by the port in production
 }
 
 func multiportSource(c *component) {
 	header := strings.TrimSpace(c.Settings.String("portHeader"))
-	f := &multiportFeeder{header: cmp.Or(header, "port"), ports: map[string]*lineFeeder{}}
+	f := &multiportProducer{header: cmp.Or(header, "port"), ports: map[string]*lineProducer{}}
 	format := syslogLine
 	format.headers = append(slices.Clone(format.headers), f.header)
 	var local, pairs []string
@@ -61,7 +61,7 @@ func multiportSource(c *component) {
 			charset, c.values["charset.port."+moved] = own, c.Settings.String(own)
 		}
 		f.first = cmp.Or(f.first, port)
-		f.ports[port] = newLineFeeder(net.JoinHostPort(loopback, moved), format, c.encoder(charset), false)
+		f.ports[port] = newLineProducer(net.JoinHostPort(loopback, moved), format, c.encoder(charset), false)
 		local, pairs = append(local, moved), append(pairs, fmt.Sprintf("%q: %q", moved, port))
 	}
 	c.values["host"], c.values["ports"] = loopback, strings.Join(local, " ")
@@ -72,22 +72,22 @@ func multiportSource(c *component) {
 	c.feed(f, batchMax, false, false)
 }
 
-func (f *multiportFeeder) port(e Event) string { return cmp.Or(e.Headers[f.header], f.first) }
+func (f *multiportProducer) port(e Event) string { return cmp.Or(e.Headers[f.header], f.first) }
 
-func (f *multiportFeeder) check(e Event) error {
+func (f *multiportProducer) check(e Event) error {
 	if port, ok := f.ports[f.port(e)]; ok {
 		return port.check(e)
 	}
 	return fmt.Errorf("the source has no port %q; it has: %s", f.port(e), strings.Join(slices.Sorted(maps.Keys(f.ports)), ", "))
 }
 
-func (f *multiportFeeder) send(ctx context.Context, events []Event, outcomes []Outcome) error {
+func (f *multiportProducer) send(ctx context.Context, events []Event, outcomes []Outcome) error {
 	return eachRun(events, outcomes, f.port, func(port string, events []Event, outcomes []Outcome) error {
 		return f.ports[port].send(ctx, events, outcomes)
 	})
 }
 
-func (f *multiportFeeder) close() error {
+func (f *multiportProducer) close() error {
 	var errs []error
 	for _, port := range f.ports {
 		errs = append(errs, port.close())

@@ -229,7 +229,7 @@ func TestStandinFeederTellsWhatTheSenderKnows(t *testing.T) {
 	if got, err := source.Send(ctx, events); err == nil || !slices.Equal(got, []Outcome{Refused, Refused, Refused}) {
 		t.Errorf("without a listener: %v, %v", got, err)
 	}
-	l, err := net.Listen("tcp", source.feeder.(*lineFeeder).address)
+	l, err := net.Listen("tcp", source.producer.(*lineProducer).address)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,7 @@ import (
 // listedMax bounds the faults that one sentence names.
 const listedMax = 3
 
-func (j *judge) explainDuplicates() report.Failure {
+func (j *evaluation) explainDuplicates() report.Failure {
 	var resent, redelivered []int
 	for _, n := range slices.Sorted(maps.Keys(j.duplicated)) {
 		if j.Events[n].Resent {
@@ -59,7 +59,7 @@ func redelivery(d *Destination) (why, fix string) {
 	return "every stage on their way should be exactly once", "run it again with --keep, and report it as a bug"
 }
 
-func (j *judge) explainOrder() report.Failure {
+func (j *evaluation) explainOrder() report.Failure {
 	late := slices.Sorted(maps.Keys(j.late))
 	d := j.late[late[0]]
 	f := report.Failure{Why: "no stage on their way should reorder events", Fix: "run it again with --keep, and report it as a bug"}
@@ -124,7 +124,7 @@ func change(s Stage, kind string) string {
 }
 
 // which names the events, which are in ascending order, and where they were due.
-func (j *judge) which(numbers []int, where map[int]*Destination) string {
+func (j *evaluation) which(numbers []int, where map[int]*Destination) string {
 	first, last := numbers[0], numbers[len(numbers)-1]
 	var destinations []*Destination
 	for _, n := range numbers {

@@ -1,4 +1,4 @@
-// Package verdict judges a fault test. It compares what was sent with what arrived, and
+// Package verdict decides whether a fault test passed. It compares what was sent with what arrived, and
 // explains each violation from the topology and from what the nodes held at each fault.
 package verdict
 
@@ -126,7 +126,7 @@ func (o *Observed) tally(d *Destination, series Series, events, keys int) tally 
 }
 
 // Learn derives the classes from a trial run without faults, in which event n had class
-// n % classes. So filters, selectors and dead letters are judged by what they really do.
+// n % classes. So filters, selectors and dead letters are checked by what they really do.
 // With everywhere, each destination must get every event.
 func Learn(r *Route, o *Observed, trial []testfile.Event, classes int, everywhere bool) ([]Class, error) {
 	all := make([]Class, classes)

@@ -32,7 +32,7 @@ type loss struct {
 }
 
 // explainLoss gives each lost event its cause, and each cause its remedy.
-func (j *judge) explainLoss() report.Failure {
+func (j *evaluation) explainLoss() report.Failure {
 	losses := j.classify()
 	var why, fix []string
 	for _, c := range slices.Sorted(maps.Keys(losses)) {
@@ -58,14 +58,14 @@ func (j *judge) explainLoss() report.Failure {
 	return report.Failure{Why: strings.Join(why, "\n"), Fix: strings.Join(fix, "\n")}
 }
 
-func (j *judge) classify() map[cause]*loss {
+func (j *evaluation) classify() map[cause]*loss {
 	losses := map[cause]*loss{}
 	// A channel is first in, first out: it held the oldest of the events missing at a kill.
 	type holder struct {
 		fault       *Fault
 		destination *Destination
 	}
-	blamed := map[holder]int64{}
+	attributed := map[holder]int64{}
 	volatile, stages := map[*Destination][]Stage{}, map[*Destination][]Stage{}
 	for _, d := range j.Route.Destinations {
 		volatile[d], stages[d] = j.volatileChannels(d), d.stages()
@@ -85,9 +85,9 @@ func (j *judge) classify() map[cause]*loss {
 			c = notTaken
 		case e.Done >= kill.Start || e.Outcome == standin.Refused:
 			c = whileDown
-		case blamed[holder{kill, d}] < held:
+		case attributed[holder{kill, d}] < held:
 			c = inChannel
-			blamed[holder{kill, d}]++
+			attributed[holder{kill, d}]++
 		default:
 			c = inFlight
 		}
@@ -104,7 +104,7 @@ func (j *judge) classify() map[cause]*loss {
 
 // volatileChannels are the memory channels on the way to d, but for those behind a source that
 // reads again what they lose.
-func (j *judge) volatileChannels(d *Destination) (channels []Stage) {
+func (j *evaluation) volatileChannels(d *Destination) (channels []Stage) {
 	for _, path := range d.paths {
 		for i, stage := range path {
 			replayed := i == 1 && slices.ContainsFunc(j.Route.Sources, func(s *standin.Source) bool { return s.Rereads })
@@ -117,7 +117,7 @@ func (j *judge) volatileChannels(d *Destination) (channels []Stage) {
 }
 
 // killAfter is the first kill of one of the stages that was not over when e was sent.
-func (j *judge) killAfter(e Event, stages []Stage) *Fault {
+func (j *evaluation) killAfter(e Event, stages []Stage) *Fault {
 	for i := range j.Faults {
 		f := &j.Faults[i]
 		over := f.Up < e.Done
@@ -144,7 +144,7 @@ func heldAt(kill *Fault, channels []Stage) (killed []Stage, held int64) {
 	return killed, held
 }
 
-func (j *judge) describe(c cause, l *loss) string {
+func (j *evaluation) describe(c cause, l *loss) string {
 	switch c {
 	case inChannel:
 		var held int64
@@ -177,7 +177,7 @@ func (j *judge) describe(c cause, l *loss) string {
 
 // during names the faults that were in effect while some of the events were being sent.
 // If there are kills among them, it names only those.
-func (j *judge) during(numbers []int) string {
+func (j *evaluation) during(numbers []int) string {
 	var faults []*Fault
 	for i := range j.Faults {
 		f := &j.Faults[i]
@@ -195,7 +195,7 @@ func (j *judge) during(numbers []int) string {
 }
 
 // luck warns of a kill that cost nothing only because a memory channel had nothing to lose.
-func (j *judge) luck() (notes []string) {
+func (j *evaluation) luck() (notes []string) {
 	for n, d := range j.Route.Destinations {
 		if slices.ContainsFunc(j.Classes, func(c Class) bool { return c[n].Copies > 0 && !c[n].Optional }) {
 			for i := range j.Faults {
@@ -209,7 +209,7 @@ func (j *judge) luck() (notes []string) {
 }
 
 // replaceSource advises a source that loses nothing in place of one without acknowledgements.
-func (j *judge) replaceSource(afterChannel bool) []string {
+func (j *evaluation) replaceSource(afterChannel bool) []string {
 	stages := j.Route.Stages()
 	source := stages[0]
 	lead := ""

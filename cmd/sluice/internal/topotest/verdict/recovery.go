@@ -21,7 +21,7 @@ type recovery struct {
 
 // measureRecovery finds the slowest recovery. Only events created since the fault began count,
 // so a write from before it that is seen late is not taken for one.
-func (j *judge) measureRecovery() {
+func (j *evaluation) measureRecovery() {
 	for i := range j.Faults {
 		for d := range j.Route.Destinations {
 			if r := j.recoveryOf(&j.Faults[i], d); !j.slowest.never && (r.never || r.took > j.slowest.took) {
@@ -32,7 +32,7 @@ func (j *judge) measureRecovery() {
 	j.counts.Recovery, j.counts.NotRecovered = j.slowest.took, j.slowest.never
 }
 
-func (j *judge) recoveryOf(f *Fault, d int) recovery {
+func (j *evaluation) recoveryOf(f *Fault, d int) recovery {
 	r := recovery{fault: f, destination: j.Route.Destinations[d]}
 	first := time.Duration(-1)
 	for n := sort.Search(len(j.Events), func(n int) bool { return j.Events[n].Created >= f.Start }); n < len(j.Events); n++ {
@@ -60,7 +60,7 @@ func (j *judge) recoveryOf(f *Fault, d int) recovery {
 	return r
 }
 
-func (j *judge) explainRecovery(limit time.Duration) report.Failure {
+func (j *evaluation) explainRecovery(limit time.Duration) report.Failure {
 	r := j.slowest
 	if r.never {
 		return report.Failure{Message: fmt.Sprintf("no recovery, expected within %s", limit),

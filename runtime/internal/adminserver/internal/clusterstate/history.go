@@ -37,7 +37,7 @@ func (f Figures) plus(o Figures) Figures {
 	return Figures{f.In + o.In, f.Out + o.Out, f.Backlog + o.Backlog, f.Errors + o.Errors, f.Bytes + o.Bytes}
 }
 
-// HistorySample is the figures of the interval that ends at Time.
+// HistorySample is the statistics of the interval that ends at Time.
 type HistorySample struct {
 	Time int64 `json:"time"` // seconds since the epoch
 	Figures

@@ -33,7 +33,7 @@ func (c *Collector) Sampler() *Sampler { return &Sampler{o: c.o, at: time.Now()}
 // definitionID names the sum of a component's instances.
 func definitionID(topology, path string) string { return "topology:" + topology + ":" + path }
 
-// Sample returns the figures since the previous call, by ID. lags are those of the groups that
+// Sample returns the statistics since the previous call, by ID. lags are those of the groups that
 // the node coordinates, by topic.
 func (s *Sampler) Sample(lags map[string]int64) map[string]Figures {
 	local, now := s.o.Local(), time.Now()
@@ -61,7 +61,7 @@ func growth(was, is int64) float32 {
 	return float32(is - was)
 }
 
-// addAgents returns the agents' share of the node's figures.
+// addAgents returns the agents' share of the node's statistics.
 func (s *Sampler) addAgents(figures map[string]Figures, agents []admin.AgentState, seconds float32) (node Figures) {
 	counters := make(map[string]componentCounters, len(s.components))
 	for _, a := range agents {

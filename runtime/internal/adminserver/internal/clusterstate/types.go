@@ -4,7 +4,7 @@
 // Each node writes a report of what it runs, leads and coordinates (report.go). A Collector
 // fetches the reports on demand (collector.go, fetcher.go) and joins them with the metadata
 // into a Snapshot, which all viewers share. No report is fetched while nobody asks.
-// Each node also keeps an hour of its own figures (sampler.go, history.go).
+// Each node also keeps an hour of its own statistics (sampler.go, history.go).
 //
 // Rates are per second, and averages over the last 5 to 10 seconds while somebody asks each second.
 package clusterstate

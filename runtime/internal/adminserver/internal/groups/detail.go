@@ -112,7 +112,7 @@ func Describe(ctx context.Context, c *kgo.Client, s *clusterstate.Snapshot, time
 		Name: q.Name, Type: live.Type, State: live.State, Assignor: live.Protocol, CoordinatorID: live.Coordinator,
 		MemberCount: len(live.Members), Topics: append([]string{}, g.Topics...), Warning: g.Reason,
 	}
-	if g.Stalled { // its reason does not make the figures stale
+	if g.Stalled { // its reason does not make the statistics stale
 		d.Stalled, d.Warning = len(live.Members) == 0, ""
 	}
 	if g.NotReady {

@@ -14,9 +14,9 @@ const (
 	unlikeFlume = "SL0322"
 )
 
-// newRemarks keeps each note on a difference from Flume once, and only for a line of def that
+// newWarnings keeps each note on a difference from Flume once, and only for a line of def that
 // previous does not have. Who writes YAML is told only of properties without effect.
-func newRemarks(faults []topologies.Fault, def, previous Definition) []topologies.Fault {
+func newWarnings(faults []topologies.Fault, def, previous Definition) []topologies.Fault {
 	known := map[string]bool{}
 	for _, f := range previous.Files {
 		for _, line := range lines(f.Text) {

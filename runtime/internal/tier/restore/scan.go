@@ -23,8 +23,8 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/tier/tierapi"
 )
 
-// surveyor makes the plan's topics from what the source and the cluster have. It changes neither, so a dry run ends with it.
-type surveyor struct {
+// scanner makes the plan's topics from what the source and the cluster have. It changes neither, so a dry run ends with it.
+type scanner struct {
 	plan        *plan
 	progress    *progress
 	cluster     *metadata.Cluster
@@ -35,8 +35,8 @@ type surveyor struct {
 	ends        logEnds
 }
 
-// survey finds what the store and the cluster have of each partition, and plans the restore.
-func (sv *surveyor) survey(ctx context.Context) error {
+// scan finds what the store and the cluster have of each partition, and plans the restore.
+func (sv *scanner) scan(ctx context.Context) error {
 	if err := lineage.CheckFixedGap(sv.plan.OffsetGap, sv.plan.KeepOffsets); err != nil {
 		return tierapi.Refusal("%v", err)
 	}
@@ -84,7 +84,7 @@ func (sv *surveyor) survey(ctx context.Context) error {
 	return nil
 }
 
-func (sv *surveyor) chooseTopics() error {
+func (sv *scanner) chooseTopics() error {
 	live, deleted := sv.plan.source.Topics, sv.plan.source.Deleted
 	if len(sv.plan.Topics) > 0 && sv.plan.source.In == sv.plan.before.State.Current().ID {
 		live, deleted = nil, sv.plan.before.Tombstones(sv.cluster.Grace(sv.plan.before), time.Now())
@@ -120,7 +120,7 @@ func (sv *surveyor) chooseTopics() error {
 }
 
 // meet decides on a topic by what the cluster has under its name. One that is kept is compared later.
-func (sv *surveyor) meet(ctx context.Context, t *topicPlan) error {
+func (sv *scanner) meet(ctx context.Context, t *topicPlan) error {
 	t.mirror = sv.plan.Whole && sv.plan.isMirror(t.ID)
 	t.addParts(absent)
 	here, exists := sv.cluster.View().Topic(t.Name) // clients may have created it while the store was watched
@@ -137,7 +137,7 @@ func (sv *surveyor) meet(ctx context.Context, t *topicPlan) error {
 		t.action = keep
 		t.shrunk = sv.plan.Newer && t.stored && int(t.Partitions) < len(here.Partitions)
 		for _, p := range t.parts[:min(len(t.parts), len(here.Partitions))] {
-			p.standing = unled
+			p.standing = leaderless
 		}
 	case role == inventory.Schemas && !t.stored: // an empty one would make sinks reject every restored id
 		t.action = leave
@@ -162,7 +162,7 @@ func (sv *surveyor) meet(ctx context.Context, t *topicPlan) error {
 	return nil
 }
 
-func (sv *surveyor) findPartitions(ctx context.Context) error {
+func (sv *scanner) findPartitions(ctx context.Context) error {
 	// The node's own Tier does not know the source's incarnations yet.
 	options := sv.tierOptions
 	options.Spill = tierstore.SpillOptions{} // that disk space has one owner
@@ -186,10 +186,10 @@ func (sv *surveyor) findPartitions(ctx context.Context) error {
 }
 
 // comparePartitions finds the standing of the partitions that the cluster has.
-func (sv *surveyor) comparePartitions(ctx context.Context) error {
+func (sv *scanner) comparePartitions(ctx context.Context) error {
 	waiting := map[peer.Place]*partitionPlan{}
 	for _, p := range sv.plan.partitions() {
-		if p.standing == unled {
+		if p.standing == leaderless {
 			waiting[p.Place] = p
 		}
 	}
@@ -221,7 +221,7 @@ func (sv *surveyor) comparePartitions(ctx context.Context) error {
 	}))
 }
 
-func (sv *surveyor) reconcileTopics(ctx context.Context) error {
+func (sv *scanner) reconcileTopics(ctx context.Context) error {
 	// A node that has missed the deletion would take its old log for that of the new topic, which has the same id.
 	allAnswer := sync.OnceValue(func() error { return sv.peers.AwaitAll(ctx, peer.LeadersWait, peer.ReportTimeout, peer.Request{}) })
 	var conflicts []string
@@ -279,7 +279,7 @@ func deletedNamed(all []controller.DeletedTopic, name string) []controller.Delet
 }
 
 // findLowered finds the topics whose retention the source has lowered, so that their leaders are asked what that would delete.
-func (sv *surveyor) findLowered(context.Context) error {
+func (sv *scanner) findLowered(context.Context) error {
 	for _, t := range sv.plan.topics {
 		here, exists := sv.plan.before.TopicByID(t.ID)
 		if !exists || !sv.plan.Newer || !sv.plan.keepsRecords(t.TopicSpec) {
@@ -296,7 +296,7 @@ func (sv *surveyor) findLowered(context.Context) error {
 }
 
 // findTrims finds the records that only the cluster still has, and keeps the retention that they need.
-func (sv *surveyor) findTrims(ctx context.Context) error {
+func (sv *scanner) findTrims(ctx context.Context) error {
 	for _, t := range sv.plan.topics {
 		if !sv.plan.keepsRecords(t.TopicSpec) {
 			continue
@@ -317,7 +317,7 @@ func (sv *surveyor) findTrims(ctx context.Context) error {
 	return nil
 }
 
-func (sv *surveyor) readEarlierRestores(ctx context.Context) (e earlierRestores) {
+func (sv *scanner) readEarlierRestores(ctx context.Context) (e earlierRestores) {
 	e.deleted = sv.plan.before.Tombstones(sv.cluster.Grace(sv.plan.before), time.Now())
 	for _, c := range sv.plan.source.family {
 		if thisOne := c.Written.IsZero() && c.Dir == sv.plan.before.State.Current().ID; !thisOne && slices.Contains(c.Replaces, sv.plan.source.In) {

@@ -14,7 +14,7 @@ func TestRemarksOnFlumeAreForNewLinesOfAFlumeConfAndComeOnce(t *testing.T) {
 			faults = append(faults, topologies.Fault{Code: unlikeFlume, Severity: topologies.Note, Message: message, Pos: topologies.Pos{File: file, Line: i + 1}})
 		}
 		var got []int
-		for _, f := range newRemarks(faults, Definition{Files: []File{{file, "a.x = 1\na.y = 1\nb.y = 1"}}}, Definition{Files: []File{{file, "#\r\na.x=1\r\n"}}}) {
+		for _, f := range newWarnings(faults, Definition{Files: []File{{file, "a.x = 1\na.y = 1\nb.y = 1"}}}, Definition{Files: []File{{file, "#\r\na.x=1\r\n"}}}) {
 			got = append(got, f.Pos.Line)
 		}
 		if !slices.Equal(got, want) {
@@ -26,7 +26,7 @@ func TestRemarksOnFlumeAreForNewLinesOfAFlumeConfAndComeOnce(t *testing.T) {
 func TestDroppedRemarksLeaveNoBlanksInARefusal(t *testing.T) {
 	note := topologies.Fault{Severity: topologies.Note, Code: noEffect}
 	faults := []topologies.Fault{note, note}
-	if kept := newRemarks(faults, Definition{}, Definition{}); len(kept) != 1 || faults[1].Code != noEffect {
+	if kept := newWarnings(faults, Definition{}, Definition{}); len(kept) != 1 || faults[1].Code != noEffect {
 		t.Errorf("kept %v and left %v, want one note and both", kept, faults)
 	}
 }

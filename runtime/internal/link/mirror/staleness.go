@@ -11,8 +11,8 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 
-// Doubt is what an export says against a source. The zero doubt is none.
-type Doubt struct {
+// Staleness says what of a source may be older than the copy, by its export. The zero value is nothing.
+type Staleness struct {
 	Records  bool // and group offsets: they may be older than the copy's
 	Metadata bool
 	// Branches are the source's generations after the one that the link has followed. It is empty
@@ -32,7 +32,7 @@ func reached(g lineage.Generation) time.Time {
 
 // Restored reports whether the source's branches have brought back what it had at a time. Records
 // are copied before the link follows a generation, so that may be between two branches.
-func (d Doubt) Restored(at time.Time) bool {
+func (d Staleness) Restored(at time.Time) bool {
 	since := slices.DeleteFunc(slices.Clone(d.Branches), func(g lineage.Generation) bool {
 		serving := Later(g.Began, reached(g))
 		return serving.Before(at) && d.FollowedAt.Before(serving) // else the original ran beside it
@@ -40,8 +40,8 @@ func (d Doubt) Restored(at time.Time) bool {
 	return at.Before(earliestBranch(since))
 }
 
-// DoubtAbout compares the source's lineage and progress with those that the link has followed.
-func DoubtAbout(followed linkmeta.Source, e linkmeta.Export) (d Doubt) {
+// StalenessOf compares the source's lineage and progress with those that the link has followed.
+func StalenessOf(followed linkmeta.Source, e linkmeta.Export) (d Staleness) {
 	if len(followed.Lineage) == 0 || len(e.Lineage) == 0 {
 		return d
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/sluicehq/sluice/internal/text/plural"
 )
 
-// judge is a history with what each destination got.
-type judge struct {
+// evaluation is a history with what each destination got.
+type evaluation struct {
 	*History
 	tallies []tally // by destination
 	// lost and duplicated have, by event, the first destination that missed it or got too many.
@@ -26,10 +26,10 @@ type judge struct {
 	slowest                                  recovery
 }
 
-// Judge sets the status, counts, failures and timeline of t. If the topology was not
+// Check sets the status, counts, failures and timeline of t. If the topology was not
 // drained, stuck says why; missing events then do not count as lost, and t cannot pass.
-func Judge(t *report.Test, h *History, o *Observed, want testfile.Guarantees, stuck string) {
-	j := &judge{History: h, lost: map[int]*Destination{}, duplicated: map[int]*Destination{}, late: map[int]*Destination{}}
+func Check(t *report.Test, h *History, o *Observed, want testfile.Guarantees, stuck string) {
+	j := &evaluation{History: h, lost: map[int]*Destination{}, duplicated: map[int]*Destination{}, late: map[int]*Destination{}}
 	for _, d := range h.Route.Destinations {
 		j.tallies = append(j.tallies, o.tally(d, Load, len(h.Events), h.Keys))
 	}
@@ -57,7 +57,7 @@ func Judge(t *report.Test, h *History, o *Observed, want testfile.Guarantees, st
 	}
 }
 
-func (j *judge) count(n int) {
+func (j *evaluation) count(n int) {
 	j.counts.Sent++
 	if j.Events[n].Outcome == standin.Acknowledged {
 		j.counts.Acknowledged++
@@ -96,7 +96,7 @@ func one(b bool) int {
 	return 0
 }
 
-func (j *judge) violations(want testfile.Guarantees) (all []report.Failure) {
+func (j *evaluation) violations(want testfile.Guarantees) (all []report.Failure) {
 	if want.Lost != nil && len(j.lost) > *want.Lost {
 		f := j.explainLoss()
 		f.Message = fmt.Sprintf("%s lost, expected %s", events(len(j.lost)), atMost(*want.Lost))
@@ -119,7 +119,7 @@ func (j *judge) violations(want testfile.Guarantees) (all []report.Failure) {
 }
 
 // undecided says why the run proves nothing.
-func (j *judge) undecided(stuck string) (report.Failure, bool) {
+func (j *evaluation) undecided(stuck string) (report.Failure, bool) {
 	switch {
 	case stuck != "":
 		return report.Failure{Message: "no verdict on loss: the topology did not drain within the test's timeout", Why: stuck,
@@ -131,7 +131,7 @@ func (j *judge) undecided(stuck string) (report.Failure, bool) {
 	return report.Failure{}, false
 }
 
-func (j *judge) notes(want testfile.Guarantees) (notes []string) {
+func (j *evaluation) notes(want testfile.Guarantees) (notes []string) {
 	add := func(n int, text string) {
 		if n > 0 {
 			notes = append(notes, text+": "+events(n))
@@ -169,7 +169,7 @@ func atMost(n int) string {
 // samplesMax bounds the points of a timeline.
 const samplesMax = 600
 
-func (j *judge) timeline() *report.Timeline {
+func (j *evaluation) timeline() *report.Timeline {
 	var sent, delivered []time.Duration
 	var end time.Duration
 	for n, e := range j.Events {
