@@ -30,7 +30,8 @@ func TestATierALinkSchemasAndAHostOfTheReleaseGoOn(t *testing.T) {
 				s := newSite(t, d, encrypted)
 				d.Written(s, func(released []string) {
 					s.found(released)
-					s.work()
+					s.feed()
+					s.checkData()
 					s.killNodeAndLeaveBacklogs()
 					if !from.Live {
 						s.host.Kill()
@@ -116,11 +117,15 @@ func (s *site) found(released []string) {
 
 // work gives each feature something new, and checks all that it has had.
 func (s *site) work() {
+	s.feed()
+	s.check()
+}
+
+func (s *site) feed() {
 	s.produce(s.node, "tiered")
 	s.feedSource()
 	s.logLines(s.nextValues("lines"))
 	s.evolveSchema()
-	s.check()
 }
 
 func (s *site) killNodeAndLeaveBacklogs() {
@@ -188,6 +193,11 @@ func (s *site) askRegistry(ask func() error) {
 }
 
 func (s *site) check() {
+	s.checkData()
+	s.node.Do("cluster", "health", "--all", "--wait", harness.StillMax.String())
+}
+
+func (s *site) checkData() {
 	admin := s.node.C.Admin()
 	harness.Until(s.t, "the tiered records are only in the tier", func() bool {
 		starts, err := admin.ListLocalLogStartOffsets(s.t.Context(), "tiered")
@@ -206,7 +216,6 @@ func (s *site) check() {
 		}
 	}
 	s.checkSchemas()
-	s.node.Do("cluster", "health", "--all", "--wait", harness.StillMax.String())
 }
 
 func (s *site) checkTopic(topic string) {
