@@ -42,9 +42,9 @@ func (s *State) describeGroups(r *Request, b *kmsg.DescribeGroupsRequest) {
 		case g == nil || g.classic == nil:
 			e.State = "Dead"
 			if b.Version >= 6 {
-				e.ErrorCode, e.ErrorMessage = kerr.GroupIDNotFound.Code, ptr("Group "+id+" is not a classic group.")
+				e.ErrorCode, e.ErrorMessage = kerr.GroupIDNotFound.Code, new("Group "+id+" is not a classic group.")
 				if g == nil {
-					e.ErrorMessage = ptr("Group " + id + " not found.")
+					e.ErrorMessage = new("Group " + id + " not found.")
 				}
 			}
 		default:

@@ -62,13 +62,13 @@ func refuseForMemory(body kmsg.Request) kmsg.Response {
 	resp := refuse(body, kerr.GroupMaxSizeReached.Code)
 	switch r := resp.(type) {
 	case *kmsg.ConsumerGroupHeartbeatResponse:
-		r.ErrorMessage = ptr(errNoMemory.Error())
+		r.ErrorMessage = new(errNoMemory.Error())
 	case *kmsg.ShareGroupHeartbeatResponse:
-		r.ErrorMessage = ptr(errNoMemory.Error())
+		r.ErrorMessage = new(errNoMemory.Error())
 	case *kmsg.StreamsGroupHeartbeatResponse:
-		r.ErrorMessage = ptr(errNoMemory.Error())
+		r.ErrorMessage = new(errNoMemory.Error())
 	case *kmsg.AlterShareGroupOffsetsResponse:
-		r.ErrorMessage = ptr(errNoMemory.Error())
+		r.ErrorMessage = new(errNoMemory.Error())
 	}
 	return resp
 }

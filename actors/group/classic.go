@@ -358,7 +358,7 @@ func (c *classic) answerJoined(m *member) {
 func (c *classic) joined(m *member) *kmsg.JoinGroupResponse {
 	resp := response[*kmsg.JoinGroupResponse](m.join)
 	resp.Generation, resp.LeaderID, resp.MemberID = c.generation, c.leader, m.id
-	resp.ProtocolType, resp.Protocol = ptr(c.protocolType), ptr(c.protocol)
+	resp.ProtocolType, resp.Protocol = new(c.protocolType), new(c.protocol)
 	return resp
 }
 

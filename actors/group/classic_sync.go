@@ -84,7 +84,7 @@ func (c *classic) assign(assignments []kmsg.SyncGroupRequestGroupAssignment) {
 
 func (c *classic) answerSynced(m *member) {
 	resp := response[*kmsg.SyncGroupResponse](m.sync)
-	resp.ProtocolType, resp.Protocol, resp.MemberAssignment = ptr(c.protocolType), ptr(c.protocol), m.assignment
+	resp.ProtocolType, resp.Protocol, resp.MemberAssignment = new(c.protocolType), new(c.protocol), m.assignment
 	c.s.answer(m.sync, resp)
 	m.sync = nil
 }

@@ -17,9 +17,9 @@ func (s *State) consumerDescribe(r *Request, b *kmsg.ConsumerGroupDescribeReques
 		case id == "":
 			e.ErrorCode = kerr.InvalidGroupID.Code
 		case g == nil:
-			e.ErrorCode, e.ErrorMessage, e.State = kerr.GroupIDNotFound.Code, ptr("Group "+id+" not found."), "Dead"
+			e.ErrorCode, e.ErrorMessage, e.State = kerr.GroupIDNotFound.Code, new("Group "+id+" not found."), "Dead"
 		case g.consumer == nil:
-			e.ErrorCode, e.ErrorMessage, e.State = kerr.GroupIDNotFound.Code, ptr("Group "+id+" is not a consumer group."), "Dead"
+			e.ErrorCode, e.ErrorMessage, e.State = kerr.GroupIDNotFound.Code, new("Group "+id+" is not a consumer group."), "Dead"
 		default:
 			g.consumer.describe(&e)
 			if b.IncludeAuthorizedOperations {

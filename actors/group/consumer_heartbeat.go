@@ -38,7 +38,7 @@ func (s *State) consumerHeartbeat(r *Request, b *kmsg.ConsumerGroupHeartbeatRequ
 	resp := response[*kmsg.ConsumerGroupHeartbeatResponse](r)
 	why := s.beat(beat{r, b}, resp)
 	if why != nil {
-		resp.ErrorCode, resp.ErrorMessage = why.code, ptr(why.text)
+		resp.ErrorCode, resp.ErrorMessage = why.code, new(why.text)
 		resp.Assignment = nil
 	}
 	if g := s.group(b.Group); g != nil {
@@ -208,7 +208,7 @@ func (c *consumer) leave(h beat, resp *kmsg.ConsumerGroupHeartbeatResponse) *ref
 	if m == nil {
 		return refused(kerr.UnknownMemberID, "Member %s is not a member of group %s.", b.MemberID, c.g.id)
 	}
-	resp.MemberID, resp.MemberEpoch = ptr(b.MemberID), b.MemberEpoch
+	resp.MemberID, resp.MemberEpoch = new(b.MemberID), b.MemberEpoch
 	if b.MemberEpoch == leavingAWhile {
 		c.hold(m, false)
 		m.Epoch, m.Revoking, m.State = leavingAWhile, nil, memberStable
@@ -236,7 +236,7 @@ func (c *consumer) heard(h beat, m *consumerMember, resp *kmsg.ConsumerGroupHear
 		changed = true
 	}
 	c.settleOn(m, changed, h.b.Topics != nil, ownedSet(h.b.Topics))
-	resp.MemberID, resp.MemberEpoch = ptr(m.ID), m.Epoch
+	resp.MemberID, resp.MemberEpoch = new(m.ID), m.Epoch
 	resp.HeartbeatIntervalMillis = int32(c.interval())
 	if h.whole() || !told.equal(m.Assigned) {
 		resp.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{Topics: m.Assigned.wire()}

@@ -189,7 +189,7 @@ func (c *consumer) joinClassic(r *Request, b *kmsg.JoinGroupRequest) {
 	c.settleOn(m, true, true, owned)
 	resp := response[*kmsg.JoinGroupResponse](r)
 	resp.MemberID, resp.Generation = m.ID, m.Epoch
-	resp.ProtocolType, resp.Protocol = ptr("consumer"), ptr(k.Protocols[0].Name)
+	resp.ProtocolType, resp.Protocol = new("consumer"), new(k.Protocols[0].Name)
 	c.s.answer(r, resp)
 }
 
@@ -253,7 +253,7 @@ func (c *consumer) syncClassic(r *Request, b *kmsg.SyncGroupRequest) {
 	}
 	c.listen(m)
 	resp := response[*kmsg.SyncGroupResponse](r)
-	resp.ProtocolType, resp.Protocol = ptr("consumer"), ptr(m.Classic.Protocols[0].Name)
+	resp.ProtocolType, resp.Protocol = new("consumer"), new(m.Classic.Protocols[0].Name)
 	resp.MemberAssignment = c.assignment(m)
 	c.s.answer(r, resp)
 }

@@ -66,7 +66,7 @@ func (c *share) addBatches(topics []kmsg.DescribeShareGroupOffsetsResponseGroupT
 func (c *share) alter(topic TopicID, p kmsg.AlterShareGroupOffsetsRequestTopicPartition) (int16, *string) {
 	state, err := requestedState(p)
 	if err != nil {
-		return kerr.InvalidRequest.Code, ptr(err.Error())
+		return kerr.InvalidRequest.Code, new(err.Error())
 	}
 	stored := &shareState{Start: state.Start, Done: int32(min(state.Complete(), math.MaxInt32))}
 	for _, b := range state.Batches {

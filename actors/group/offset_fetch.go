@@ -120,7 +120,7 @@ func (g *Group) fetchAll(requireStable bool) []kmsg.OffsetFetchResponseGroupTopi
 
 func (g *Group) fetch(tp topicPartition, requireStable bool) kmsg.OffsetFetchResponseGroupTopicPartition {
 	p := kmsg.NewOffsetFetchResponseGroupTopicPartition()
-	p.Partition, p.Offset, p.LeaderEpoch, p.Metadata = tp.partition, -1, -1, ptr("")
+	p.Partition, p.Offset, p.LeaderEpoch, p.Metadata = tp.partition, -1, -1, new("")
 	if g == nil {
 		return p
 	}
@@ -129,7 +129,7 @@ func (g *Group) fetch(tp topicPartition, requireStable bool) kmsg.OffsetFetchRes
 		return p
 	}
 	if c := g.offsets[tp]; c != nil {
-		p.Offset, p.LeaderEpoch, p.Metadata = c.offset, c.epoch, ptr(c.metadata)
+		p.Offset, p.LeaderEpoch, p.Metadata = c.offset, c.epoch, new(c.metadata)
 	}
 	return p
 }

@@ -49,7 +49,7 @@ func refuseFetch(b *kmsg.OffsetFetchRequest, code int16) *kmsg.OffsetFetchRespon
 		rt.Topic = t.Topic
 		for _, p := range t.Partitions {
 			rt.Partitions = append(rt.Partitions, kmsg.OffsetFetchResponseTopicPartition{
-				Partition: p, Offset: -1, LeaderEpoch: -1, Metadata: ptr(""), ErrorCode: code,
+				Partition: p, Offset: -1, LeaderEpoch: -1, Metadata: new(""), ErrorCode: code,
 			})
 		}
 		resp.Topics = append(resp.Topics, rt)
@@ -88,7 +88,7 @@ func refuseShareState(body kmsg.Request, code int16) kmsg.Response {
 
 // refusePlain is refuse for answers with one error, or one a group.
 func refusePlain(body kmsg.Request, code int16) kmsg.Response {
-	text := ptr(kerr.ErrorForCode(code).Error())
+	text := new(kerr.ErrorForCode(code).Error())
 	resp := body.ResponseKind()
 	loading := code == kerr.CoordinatorLoadInProgress.Code // for members of a classic group a failure
 	switch r := resp.(type) {

@@ -166,7 +166,7 @@ func (c *share) assign() {
 func (s *State) shareHeartbeat(r *Request, b *kmsg.ShareGroupHeartbeatRequest) {
 	resp := response[*kmsg.ShareGroupHeartbeatResponse](r)
 	if why := s.shareBeat(r, b, resp); why != nil {
-		resp.ErrorCode, resp.ErrorMessage = why.code, ptr(why.text)
+		resp.ErrorCode, resp.ErrorMessage = why.code, new(why.text)
 	}
 	if g := s.group(b.GroupID); g != nil {
 		s.settle(g)
@@ -208,7 +208,7 @@ func (s *State) shareBeat(r *Request, b *kmsg.ShareGroupHeartbeatRequest, resp *
 		return refused(kerr.GroupMaxSizeReached, "The share group has reached its maximum capacity of %d members.", s.config.ShareMaxSize)
 	case b.MemberEpoch == leaving:
 		c.drop(m)
-		resp.MemberID, resp.MemberEpoch = ptr(b.MemberID), leaving
+		resp.MemberID, resp.MemberEpoch = new(b.MemberID), leaving
 		return nil
 	case b.MemberEpoch > joining && (b.MemberEpoch > m.Epoch || b.MemberEpoch < m.Epoch && b.MemberEpoch != m.Previous):
 		return refused(kerr.FencedMemberEpoch, "The share group member has a member epoch (%d) other than the one known by the group coordinator (%d). The member must abandon all its partitions and rejoin.", b.MemberEpoch, m.Epoch)
@@ -242,10 +242,10 @@ func (c *share) heard(r *Request, b *kmsg.ShareGroupHeartbeatRequest, m *shareMe
 		c.s.write(Record{ownKey(shareMemberKeyVersion, c.g.id, m.ID), ownValue(m)})
 	}
 	c.listen(m)
-	resp.MemberID, resp.MemberEpoch = ptr(m.ID), m.Epoch
+	resp.MemberID, resp.MemberEpoch = new(m.ID), m.Epoch
 	resp.HeartbeatIntervalMillis = int32(c.s.groupMillis(c.g.id, "share.heartbeat.interval.ms", c.s.config.ShareHeartbeatInterval))
 	if b.MemberEpoch != m.Epoch || b.SubscribedTopicNames != nil || !had.equal(m.Assigned) {
-		resp.Assignment = ptr(kmsg.NewShareGroupHeartbeatResponseAssignment())
+		resp.Assignment = new(kmsg.NewShareGroupHeartbeatResponseAssignment())
 		for _, id := range m.Assigned.ids() {
 			resp.Assignment.TopicPartitions = append(resp.Assignment.TopicPartitions,
 				kmsg.ShareGroupHeartbeatResponseAssignmentTopicPartition{TopicID: id, Partitions: m.Assigned[id]})
@@ -277,9 +277,9 @@ func (s *State) shareDescribe(r *Request, b *kmsg.ShareGroupDescribeRequest) {
 		case id == "":
 			e.ErrorCode = kerr.InvalidGroupID.Code
 		case g == nil:
-			e.ErrorCode, e.ErrorMessage, e.GroupState = kerr.GroupIDNotFound.Code, ptr("Group "+id+" not found."), "Dead"
+			e.ErrorCode, e.ErrorMessage, e.GroupState = kerr.GroupIDNotFound.Code, new("Group "+id+" not found."), "Dead"
 		case g.share == nil:
-			e.ErrorCode, e.ErrorMessage, e.GroupState = kerr.GroupIDNotFound.Code, ptr("Group "+id+" is not a share group."), "Dead"
+			e.ErrorCode, e.ErrorMessage, e.GroupState = kerr.GroupIDNotFound.Code, new("Group "+id+" is not a share group."), "Dead"
 		default:
 			g.share.describe(&e)
 			if b.IncludeAuthorizedOperations {

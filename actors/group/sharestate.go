@@ -298,9 +298,9 @@ func (s *State) alterShareOffsets(r *Request, b *kmsg.AlterShareGroupOffsetsRequ
 	case g.classic != nil && g.classic.pristine() && len(g.offsets) == 0:
 		g.toShare()
 	case g.share == nil:
-		resp.ErrorCode, resp.ErrorMessage = kerr.GroupIDNotFound.Code, ptr("Group "+b.GroupID+" is not a share group.")
+		resp.ErrorCode, resp.ErrorMessage = kerr.GroupIDNotFound.Code, new("Group "+b.GroupID+" is not a share group.")
 	case len(g.share.members) > 0:
-		resp.ErrorCode, resp.ErrorMessage = kerr.NonEmptyGroup.Code, ptr(kerr.NonEmptyGroup.Description)
+		resp.ErrorCode, resp.ErrorMessage = kerr.NonEmptyGroup.Code, new(kerr.NonEmptyGroup.Description)
 	}
 	if resp.ErrorCode != 0 {
 		s.answer(r, resp)
@@ -314,7 +314,7 @@ func (s *State) alterShareOffsets(r *Request, b *kmsg.AlterShareGroupOffsetsRequ
 			rp := kmsg.NewAlterShareGroupOffsetsResponseTopicPartition()
 			rp.Partition = p.Partition
 			if !known || p.Partition < 0 || p.Partition >= topic.Partitions {
-				rp.ErrorCode, rp.ErrorMessage = kerr.UnknownTopicOrPartition.Code, ptr(kerr.UnknownTopicOrPartition.Description)
+				rp.ErrorCode, rp.ErrorMessage = kerr.UnknownTopicOrPartition.Code, new(kerr.UnknownTopicOrPartition.Description)
 			} else {
 				rp.ErrorCode, rp.ErrorMessage = g.share.alter(topic.ID, p)
 			}
@@ -346,11 +346,11 @@ func (s *State) deleteShareOffsets(r *Request, b *kmsg.DeleteShareGroupOffsetsRe
 	case b.GroupID == "":
 		resp.ErrorCode = kerr.InvalidGroupID.Code
 	case g == nil:
-		resp.ErrorCode, resp.ErrorMessage = kerr.GroupIDNotFound.Code, ptr("Group "+b.GroupID+" not found.")
+		resp.ErrorCode, resp.ErrorMessage = kerr.GroupIDNotFound.Code, new("Group "+b.GroupID+" not found.")
 	case g.share == nil:
-		resp.ErrorCode, resp.ErrorMessage = kerr.GroupIDNotFound.Code, ptr("Group "+b.GroupID+" is not a share group.")
+		resp.ErrorCode, resp.ErrorMessage = kerr.GroupIDNotFound.Code, new("Group "+b.GroupID+" is not a share group.")
 	case len(g.share.members) > 0:
-		resp.ErrorCode, resp.ErrorMessage = kerr.NonEmptyGroup.Code, ptr(kerr.NonEmptyGroup.Description)
+		resp.ErrorCode, resp.ErrorMessage = kerr.NonEmptyGroup.Code, new(kerr.NonEmptyGroup.Description)
 	}
 	if resp.ErrorCode != 0 {
 		s.answer(r, resp)
@@ -369,9 +369,9 @@ func (s *State) deleteShareOffsets(r *Request, b *kmsg.DeleteShareGroupOffsetsRe
 		}
 		switch {
 		case !known:
-			rt.ErrorCode, rt.ErrorMessage = kerr.UnknownTopicOrPartition.Code, ptr(kerr.UnknownTopicOrPartition.Description)
+			rt.ErrorCode, rt.ErrorMessage = kerr.UnknownTopicOrPartition.Code, new(kerr.UnknownTopicOrPartition.Description)
 		case len(g.share.states) == before:
-			rt.ErrorCode, rt.ErrorMessage = kerr.UnknownTopicOrPartition.Code, ptr("Group "+g.id+" has no offsets in this topic.")
+			rt.ErrorCode, rt.ErrorMessage = kerr.UnknownTopicOrPartition.Code, new("Group "+g.id+" has no offsets in this topic.")
 		}
 		resp.Topics = append(resp.Topics, rt)
 	}

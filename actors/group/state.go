@@ -339,5 +339,3 @@ func (g *Group) subscribed(topic string) bool {
 
 // response is the empty answer to r, of its version.
 func response[R kmsg.Response](r *Request) R { return r.Body.ResponseKind().(R) }
-
-func ptr[T any](v T) *T { return &v }

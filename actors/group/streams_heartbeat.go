@@ -27,7 +27,7 @@ func (s *State) streamsHeartbeat(r *Request, b *kmsg.StreamsGroupHeartbeatReques
 		why = streamsBeat{c, r, b, resp}.serve()
 	}
 	if why != nil {
-		resp.ErrorCode, resp.ErrorMessage = why.code, ptr(why.text)
+		resp.ErrorCode, resp.ErrorMessage = why.code, new(why.text)
 	}
 	s.answer(r, resp)
 }

@@ -99,7 +99,7 @@ func (s *State) streamsDescribe(r *Request, b *kmsg.StreamsGroupDescribeRequest)
 		case id == "":
 			e.ErrorCode = kerr.InvalidGroupID.Code
 		case why != nil:
-			e.ErrorCode, e.ErrorMessage = why.code, ptr(why.text)
+			e.ErrorCode, e.ErrorMessage = why.code, new(why.text)
 		default:
 			c.describe(&e)
 			if b.IncludeAuthorizedOperations {
@@ -116,7 +116,7 @@ func (s *State) streamsDescribe(r *Request, b *kmsg.StreamsGroupDescribeRequest)
 
 func (c *streamsGroup) describe(e *kmsg.StreamsGroupDescribeResponseGroup) {
 	c.refresh()
-	e.State, e.Epoch, e.AssignmentEpoch, e.AssignorName = c.stateName(), c.Epoch, c.TargetEpoch, ptr("sticky")
+	e.State, e.Epoch, e.AssignmentEpoch, e.AssignorName = c.stateName(), c.Epoch, c.TargetEpoch, new("sticky")
 	e.Topology = c.topology.Describe(c.layout)
 	for _, m := range c.sortedMembers() {
 		e.Members = append(e.Members, m.describe(c.topology))

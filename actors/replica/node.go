@@ -19,8 +19,8 @@ type raftNode struct {
 
 	id         uint64
 	term, lead uint64 // lead is raft.None while no leader is known
-	// begun is the index of the first entry that this member has appended as the leader; 0 before that,
-	// on a follower, and without a RawNode. Until it is committed, the leader may not know the whole committed log.
+	// begun is the index of the first entry that the RawNode has appended as the leader; 0 before that,
+	// and on a follower. Until it is committed, the leader may not know the whole committed log.
 	begun    uint64
 	applied  uint64 // the last index that was put into Output.Committed
 	newest   uint64 // the last index in raft's log, which may not be on disk yet
