@@ -11,39 +11,39 @@ import (
 
 // appendQueue is one log's place in the writeQueue. The invariants:
 //
-//   - Parts leave it in the order of Submit: after the fsync that they need, or when a lazy log
+//   - Parts leave it in the order of Submit: after the fsync that they need, or when an interval log
 //     acknowledges them.
 //   - At most one sync worker has the log, and only that one appends to its own segments.
 //   - Once the store is open, handed is what the log's Next will be after the writes in flight.
 type appendQueue struct {
 	// Under writeQueue.mu.
-	flush       Policy
-	state       [][]byte
-	handed      record.Offset // where the next append begins
-	begun       bool          // there was an append in this run
-	first, last *part         // in the order of Submit, not yet with the committer
-	todo        *part         // the first that no worker has taken
-	working     bool          // some worker has the log, or will
-	strict      int           // writes that lazy acks must wait for
-	late        int           // parts of a lazy log that are acknowledged after their commit, and are not yet
-	armed       bool          // a lazy sync will be due
-	armedSoon   bool          // one will be due after indexFsyncedAfter
-	syncing     chan struct{} // closed when the lazy sync that runs beside the writes is over; nil: none runs
-	flushDue    bool
-	flushed     []chan error
-	paced       pacedLog
-	usualFlight int64 // a moving average of flight, as small Raft entries arrive
+	flush         Policy
+	state         [][]byte
+	handed        record.Offset // where the next append begins
+	begun         bool          // there was an append in this run
+	first, last   *part         // in the order of Submit, not yet with the committer
+	todo          *part         // the first that no worker has taken
+	working       bool          // some worker has the log, or will
+	strict        int           // writes that lazy acks must wait for
+	late          int           // parts of an interval log that are acknowledged after their commit, and are not yet
+	armed         bool          // an interval sync will be due
+	armedSoon     bool          // one will be due after indexFsyncedAfter
+	syncing       chan struct{} // closed when the interval fsync that runs beside the writes is over; nil: none runs
+	flushDue      bool
+	flushed       []chan error
+	paced         pacedLog
+	usualInFlight int64 // a moving average of flight, as small Raft entries arrive
 	// leaving: it is lazy no more, but its state is still ordered with its appends.
 	leaving bool
 
 	readyNext *Log          // under syncPool.mu
 	stored    record.Offset // the start that Badger has, or is about to; the committer's own
-	flight    atomic.Int64  // the bytes handed over and not yet answered
+	inFlight  atomic.Int64  // the bytes handed over and not yet answered
 }
 
-// sampleFlight updates usualFlight. Samples are capped, so that one stall does not count as a stream.
-func (a *appendQueue) sampleFlight() {
-	a.usualFlight += (min(a.flight.Load(), 4*sharedlog.DeepBytes) - a.usualFlight) / 16
+// sampleInFlight updates usualInFlight. Samples are capped, so that one stall does not count as a stream.
+func (a *appendQueue) sampleInFlight() {
+	a.usualInFlight += (min(a.inFlight.Load(), 4*sharedlog.DeepBytes) - a.usualInFlight) / 16
 }
 
 // part is what a write has to do in one log. The parts of a log are a list in
@@ -68,7 +68,7 @@ func (q *writeQueue) enqueue(w *Write) {
 	ahead := w.segs && w.err == nil
 	for i := range w.parts {
 		l := w.parts[i].log
-		ahead = ahead || l.appends.first != nil || l.appends.flush.Lazy()
+		ahead = ahead || l.appends.first != nil || l.appends.flush.IsInterval()
 	}
 	if !ahead {
 		w.parts = w.parts[:0]
@@ -85,7 +85,7 @@ func (q *writeQueue) enqueue(w *Write) {
 			l.appends.last.next = p
 		}
 		l.appends.last = p
-		if l.appends.flush.Lazy() {
+		if l.appends.flush.IsInterval() {
 			if p.strict = w.strict(); p.strict {
 				l.appends.strict++
 			}
@@ -121,15 +121,15 @@ func (q *writeQueue) joinLogs(w *Write) {
 		join(w.behind)
 		w.segs = true
 	}
-	if len(q.lazies.all) == 0 {
+	if len(q.intervalLogs.all) == 0 {
 		return
 	}
 	for _, t := range w.Trims {
-		if t.Log.appends.flush.Lazy() {
+		if t.Log.appends.flush.IsInterval() {
 			join(t.Log)
 		}
 	}
-	q.lazies.owners(w, join)
+	q.intervalLogs.owners(w, join)
 	w.segs = len(w.parts) > 0 && (w.segs || len(w.Appends) == 0)
 }
 
@@ -183,13 +183,13 @@ func (q *writeQueue) pop(l *Log) {
 }
 
 // landed notes that the batches of w are not on their way any more.
-func (q *writeQueue) landed(w *Write) {
+func (q *writeQueue) endInFlight(w *Write) {
 	if w.err != nil {
 		return // it was never on its way
 	}
 	for i := range w.Appends {
 		a := &w.Appends[i]
-		if n := int64(len(a.Payload)); n > 0 && a.Log.appends.flight.Add(-n) == 0 {
+		if n := int64(len(a.Payload)); n > 0 && a.Log.appends.inFlight.Add(-n) == 0 {
 			q.writing.Add(-1)
 		}
 	}

@@ -9,15 +9,15 @@ import (
 
 // bundle is what a transaction will hold of writes that are already acknowledged.
 type bundle struct {
-	log     *Log
-	number  uint64
-	entries []Entry // a cut only at the beginning
-	changes []byte  // as in frames, behind each other
-	bytes   int     // of a transaction
-	pos     segment.Position
-	lazy    bool // its writes were acknowledged before their fsync
-	next    *bundle
-	also    []*bundle // entries in other logs, of the same write
+	log      *Log
+	number   uint64
+	entries  []Entry // a cut only at the beginning
+	changes  []byte  // as in frames, behind each other
+	bytes    int     // of a transaction
+	pos      segment.Position
+	unsynced bool // its writes were acknowledged before their fsync
+	next     *bundle
+	also     []*bundle // entries in other logs, of the same write
 }
 
 // add takes w, which needs size bytes of a transaction, and shows it to readers. The lock of
@@ -37,7 +37,7 @@ func (b *bundle) add(w *Write, size int) {
 	}
 }
 
-// bundleList numbers the bundles of one log, and holds those of a lazy log until their fsync.
+// bundleList numbers the bundles of one log, and holds those of an interval log until their fsync.
 // Badger gets them in the order of their numbers.
 type bundleList struct {
 	mu              sync.Mutex
@@ -47,7 +47,7 @@ type bundleList struct {
 	payloadBytes    int64 // of those
 }
 
-// keep copies what the write of p changes in a lazy log.
+// keep copies what the write of p changes in an interval log.
 func (s *bundleList) keep(p *part, unflushed *unflushedSet) {
 	w := p.w
 	s.mu.Lock()
@@ -56,7 +56,7 @@ func (s *bundleList) keep(p *part, unflushed *unflushedSet) {
 	if b == nil || b.bytes+w.size > lazyBytes || len(b.entries) > layout.TxnKeys/2 || w.cuts() {
 		s.made++
 		unflushed.add(p.log)
-		b = &bundle{log: p.log, number: s.made, lazy: true}
+		b = &bundle{log: p.log, number: s.made, unsynced: true}
 		if s.last == nil {
 			s.first = b
 		} else {

@@ -8,21 +8,21 @@ import (
 	"sync"
 
 	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
+	"github.com/sluicehq/sluice/persistence/internal/durability"
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
+	"github.com/sluicehq/sluice/persistence/internal/reclaim"
 	"github.com/sluicehq/sluice/persistence/internal/space"
-	"github.com/sluicehq/sluice/persistence/internal/tender"
-	"github.com/sluicehq/sluice/persistence/internal/witness"
 )
 
 // catalogue is the set of logs: it creates, finds and deletes them.
 type catalogue struct {
-	opt     *Options
-	kv      *badgerdb.DB
-	queue   *writeQueue
-	witness *witness.Witness
-	tender  *tender.Tender
+	opt        *Options
+	kv         *badgerdb.DB
+	queue      *writeQueue
+	checkpoint *durability.Writer
+	reclaimer  *reclaim.Reclaimer
 	// attach makes the value for a log that is, or will be, on disk.
 	attach func(gid uint32, r layout.Registration) (*Log, error)
 
@@ -93,14 +93,14 @@ func (c *catalogue) DeleteLog(name string) error {
 
 // newLog makes the log, a channel's with its first segment, so that its name
 // survives even the loss of Badger. A node has thousands of partitions, and most
-// are idle: theirs begins when it is needed, and the witness notes their names.
+// are idle: theirs begins when it is needed, and the durability checkpoint notes their names.
 func (c *catalogue) newLog(gid uint32, r layout.Registration, begin bool) (*Log, error) {
 	l, err := c.attach(gid, r)
 	if err != nil {
 		return l, err
 	}
 	if !begin {
-		return l, c.witness.Name(gid, r.Name)
+		return l, c.checkpoint.Name(gid, r.Name)
 	}
 	if err := l.index.Segs.Begin(); err != nil {
 		return nil, err
@@ -178,8 +178,8 @@ func (c *catalogue) remove(l *Log) {
 	c.mu.Unlock()
 	c.queue.unregister(l)
 	l.index.Remove()
-	_ = c.witness.Name(l.index.GID, witness.Deleted) // a deletion must work on a full disk
-	c.tender.Forget(l.index.GID)
+	_ = c.checkpoint.Name(l.index.GID, durability.Deleted) // a deletion must work on a full disk
+	c.reclaimer.Forget(l.index.GID)
 }
 
 func (c *catalogue) byName(name string) *Log {
@@ -222,7 +222,7 @@ func (c *catalogue) inFlight() (bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, l := range c.logs {
-		bytes += l.appends.flight.Load()
+		bytes += l.appends.inFlight.Load()
 	}
 	return bytes
 }

@@ -37,7 +37,7 @@ func (q *writeQueue) dropOffline(items []item) {
 	}
 	for i := range items {
 		w, b := items[i].w, items[i].b
-		if b != nil && b.lazy && b.log.Offline() != nil {
+		if b != nil && b.unsynced && b.log.Offline() != nil {
 			mark := KV{Key: keys.Unsynced(b.log.index.GID), Value: []byte{1}}
 			b.entries, b.pos, b.changes = nil, segment.Position{}, layout.AppendMeta(nil, []KV{mark}, nil, 0)
 		}
@@ -45,7 +45,7 @@ func (q *writeQueue) dropOffline(items []item) {
 			continue
 		}
 		if err := w.offline(); err != nil {
-			q.landed(w)
+			q.endInFlight(w)
 			w.err = err
 		}
 		for j := range w.parts { // of an internal write, which is committed

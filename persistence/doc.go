@@ -27,17 +27,17 @@
 //	index.Log       bounds and entries        the locks of its Memory, Editor and Cuts
 //	packer.Log      what waits for packing    atomics, and the index's Editor
 //	compaction.Log  the running compaction    one at a time
-//	tender.Log      what waits to be freed    the tender's pass
+//	reclaim.Log     what waits to be freed    the reclaimer's pass
 //
 // Locks nest in this order:
 //
 //  1. a Snapshot, a drain, a purge or the mover's pass
-//  2. the tender's pass, then sharedlog's Deleting
+//  2. the reclaimer's pass, then sharedlog's Deleting
 //  3. index.Editor or catalogue.openMu
-//  4. the witness, the purger's count or index.Cuts
+//  4. durability.Writer, the purger's count or index.Cuts
 //  5. writeQueue.mu
 //  6. space.Gate or bundleList
-//  7. index.Memory, unflushedSet, or the mu of the catalogue, syncPool, committer, packer, tender or disks.Set
+//  7. index.Memory, unflushedSet, or the mu of the catalogue, syncPool, committer, packer, reclaimer or disks.Set
 //
 // The first three are held while waiting for a commit, so the committer must never take them.
 //

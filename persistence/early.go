@@ -28,7 +28,7 @@ func (w *Write) replayable() bool {
 			return false
 		}
 	}
-	return !l.appends.flush.Lazy() && l.appends.strict == 0
+	return !l.appends.flush.IsInterval() && l.appends.strict == 0
 }
 
 // shareable reports whether the frames of a replayable w may lie in a shared segment.
@@ -49,7 +49,7 @@ func (q *writeQueue) prefersShared(w *Write, bytes int) bool {
 		return false
 	}
 	backlog := q.pacer.recentBacklog()
-	return q.spread.Shares(q.writes, appends.usualFlight, backlog.Paces()) && backlog.Admits(layout.GroupBytes)
+	return q.spread.Shares(q.writes, appends.usualInFlight, backlog.Paces()) && backlog.Admits(layout.GroupBytes)
 }
 
 // payloadBytes is the size of w's batches.

@@ -14,7 +14,7 @@ func (s *Store) DropSequenceForTest(n uint64) error {
 }
 
 // TendForTest gives back now what the tender would in a moment.
-func (s *Store) TendForTest() error { return s.tender.Tend() }
+func (s *Store) TendForTest() error { return s.tender.RunPass() }
 
 // DropLastEntryForTest takes the newest entry of l away, as a compaction of
 // Badger that cannot read a block does.
@@ -41,7 +41,7 @@ func (s *Store) ReclaimForTest() error {
 		for _, l := range s.catalogue.sortedLogs() {
 			l.reclaim.SkipDelays()
 		}
-		if err := s.tender.Tend(); err != nil {
+		if err := s.tender.RunPass(); err != nil {
 			return err
 		}
 	}
@@ -106,5 +106,5 @@ func (s *Store) Unclean() (all []Unclean, err error) {
 
 // AddGapForTest stores an offset gap of l, which shows at the next opening.
 func (s *Store) AddGapForTest(l *Log, first, next record.Offset, why string) error {
-	return s.Do(&Write{Sets: []KV{layout.VoidOf(l.index.GID, layout.Span{First: first, Next: next}, why)}})
+	return s.Do(&Write{Sets: []KV{layout.EncodeOffsetGap(l.index.GID, layout.Span{First: first, Next: next}, why)}})
 }

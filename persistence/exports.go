@@ -10,6 +10,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/check"
 	"github.com/sluicehq/sluice/persistence/internal/compaction"
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
+	"github.com/sluicehq/sluice/persistence/internal/durability"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
@@ -17,7 +18,6 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/repair"
 	"github.com/sluicehq/sluice/persistence/internal/restore"
 	"github.com/sluicehq/sluice/persistence/internal/space"
-	"github.com/sluicehq/sluice/persistence/internal/witness"
 )
 
 // The part of the API that is declared below internal, beside the code that owns it.
@@ -41,8 +41,8 @@ type (
 	DiskStatus = space.DiskStatus
 	// Scratch is disk space that a compaction borrows.
 	Scratch = space.Scratch
-	// BadgerFigures are the sizes of Badger's files.
-	BadgerFigures = badgerdb.Figures
+	// BadgerStats are the sizes of Badger's files.
+	BadgerStats = badgerdb.Stats
 	// FileBatch is a verified batch that a read has left in its segment file.
 	FileBatch = batchio.FileBatch
 	// FileBatches collects what reads have left in files.
@@ -124,7 +124,7 @@ func Exists(dir string) bool { return datadir.Exists(dir) }
 
 // StoppedCleanly reports whether the store in dir was closed with all its records on disk.
 func StoppedCleanly(dir string) bool {
-	w, err := witness.Read(dir)
+	w, err := durability.Read(dir)
 	return err == nil && (w.Clean || w.Flushed)
 }
 

@@ -5,7 +5,7 @@ import "time"
 // Figures are the sizes of a store at one moment, in bytes of its volume.
 type Figures struct {
 	Free    int64 // what the volume has left
-	Badger  BadgerFigures
+	Badger  BadgerStats
 	Total   int64 // the size of the volume
 	Packing PackingFigures
 }
@@ -27,7 +27,7 @@ func (s *Store) Figures() (f Figures, err error) {
 		PacedSeconds: time.Duration(s.queue.pacer.pacedFor.Load()).Seconds(),
 	}
 	if f.Total, f.Free, err = s.space.Measure(); err == nil {
-		f.Badger, err = s.kv.Figures()
+		f.Badger, err = s.kv.Stats()
 	}
 	return f, err
 }

@@ -42,7 +42,7 @@ func TestAShutGateLetsThroughWhatAppendsNothing(t *testing.T) {
 
 func TestBulkTombstonesLeaveRoomForBadgersFlush(t *testing.T) {
 	admit := admitter(t, 5<<20)
-	if err := admit(&Write{Deletes: make([][]byte, layout.TendKeys)}); !errors.Is(err, ErrNoSpace) {
+	if err := admit(&Write{Deletes: make([][]byte, layout.MaintenanceKeys)}); !errors.Is(err, ErrNoSpace) {
 		t.Errorf("a sweep: got %v, want %v", err, ErrNoSpace)
 	}
 	if err := admit(&Write{Deletes: make([][]byte, 1)}); err != nil {

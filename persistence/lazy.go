@@ -58,7 +58,7 @@ func (g *group) acknowledge(q *writeQueue) {
 		q.mu.Lock()
 		q.pop(l)
 		q.mu.Unlock()
-		q.landed(w)
+		q.endInFlight(w)
 		w.Done(w.err)
 	}
 }
@@ -149,7 +149,7 @@ func (q *writeQueue) FlushLazy() error { return q.flushLazy(func(*Log) bool { re
 func (q *writeQueue) FlushLazyOf(prefix []byte) error {
 	prefix = prefix[:min(len(prefix), keys.LogPrefixBytes)]
 	return q.flushLazy(func(l *Log) bool {
-		return l.index.Placement == nil || bytes.HasPrefix(keys.Log(l.index.GID, 0), prefix) || slices.Contains(q.lazies.foreign, l)
+		return l.index.Placement == nil || bytes.HasPrefix(keys.Log(l.index.GID, 0), prefix) || slices.Contains(q.intervalLogs.foreign, l)
 	})
 }
 

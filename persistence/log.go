@@ -9,8 +9,8 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
 	"github.com/sluicehq/sluice/persistence/internal/packer"
+	"github.com/sluicehq/sluice/persistence/internal/reclaim"
 	"github.com/sluicehq/sluice/persistence/internal/space"
-	"github.com/sluicehq/sluice/persistence/internal/tender"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -24,7 +24,7 @@ type Log struct {
 	index      *index.Log
 	packing    *packer.Log
 	compaction *compaction.Log
-	reclaim    *tender.Log
+	reclaim    *reclaim.Log
 
 	queue *writeQueue
 	space *space.Gate
@@ -43,7 +43,7 @@ func (l *Log) Start() record.Offset { return l.index.Start() }
 func (l *Log) Next() record.Offset { return l.index.Next() }
 
 // Lazy says whether batches are acknowledged before they are on disk.
-func (l *Log) Lazy() bool { return l.index.Policy().Lazy() }
+func (l *Log) Lazy() bool { return l.index.Policy().IsInterval() }
 
 // LastEntry is the last acknowledged raft entry; none has an Index of 0. It
 // may be asked while no append is on its way.
@@ -81,13 +81,13 @@ func (l *Log) ReadZeroCopy(from, to record.Offset, limit int, buf []byte, files 
 // Void says that no records lie in [from, to), and none ever will: they were given
 // up in a repair, or skipped after doubt.
 func (l *Log) Void(from, to record.Offset) bool {
-	v, err := l.index.Voids()
+	v, err := l.index.OffsetGaps()
 	return err == nil && v.Past(from) >= to
 }
 
 // Voids yields the ranges [first, next) of which Void holds.
 func (l *Log) Voids(yield func(first, next record.Offset) bool) {
-	v, _ := l.index.Voids() // reads report the error
+	v, _ := l.index.OffsetGaps() // reads report the error
 	for _, s := range v {
 		if !yield(s.First, s.Next) {
 			return
@@ -97,7 +97,7 @@ func (l *Log) Voids(yield func(first, next record.Offset) bool) {
 
 // Repaired yields those of Voids that repairs have left.
 func (l *Log) Repaired(yield func(first, next record.Offset) bool) {
-	voids, _ := l.index.Voids() // reads report the error
+	voids, _ := l.index.OffsetGaps() // reads report the error
 	for _, v := range voids {
 		if (v.Lost() || v.Why == layout.SkippedByRepair) && !yield(v.First, v.Next) {
 			return
@@ -107,7 +107,7 @@ func (l *Log) Repaired(yield func(first, next record.Offset) bool) {
 
 // LostBelow returns the offset after the last record below to that a repair has dropped; 0 if there is none.
 func (l *Log) LostBelow(to record.Offset) (next record.Offset, err error) {
-	voids, err := l.index.Voids()
+	voids, err := l.index.OffsetGaps()
 	for _, v := range voids {
 		if v.Lost() && v.First < to {
 			next = min(v.Next, to)
@@ -118,7 +118,7 @@ func (l *Log) LostBelow(to record.Offset) (next record.Offset, err error) {
 
 // VoidBefore is where the void begins that ends at to; to if there is none.
 func (l *Log) VoidBefore(to record.Offset) (from record.Offset) {
-	v, err := l.index.Voids()
+	v, err := l.index.OffsetGaps()
 	if err != nil {
 		return to
 	}

@@ -7,10 +7,10 @@ import (
 
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/internal/check"
+	"github.com/sluicehq/sluice/persistence/internal/reclaim"
 	"github.com/sluicehq/sluice/persistence/internal/recovery"
 	"github.com/sluicehq/sluice/persistence/internal/repair"
 	"github.com/sluicehq/sluice/persistence/internal/restore"
-	"github.com/sluicehq/sluice/persistence/internal/tender"
 )
 
 // Check reads everything in the store in dir, every batch and its checksum,
@@ -94,8 +94,8 @@ func (o RestoreOptions) openRestored(dir string) (*restore.Store, error) {
 	if err := s.open(nil); err != nil {
 		return nil, err
 	}
-	tended := partsOf(s.catalogue, func(l *Log) *tender.Log { return l.reclaim })
-	r := &restore.Store{Logs: s.catalogue.Indexes(), Queue: s.queue, Close: s.Close, Roll: func() error { return s.tender.RollRestored(tended) }}
+	reclaimed := partsOf(s.catalogue, func(l *Log) *reclaim.Log { return l.reclaim })
+	r := &restore.Store{Logs: s.catalogue.Indexes(), Queue: s.queue, Close: s.Close, Roll: func() error { return s.tender.RollRestored(reclaimed) }}
 	if o.Gaps != nil {
 		r.Gaps = func() map[string]int64 { return o.Gaps(s) }
 	}

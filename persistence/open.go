@@ -11,11 +11,11 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
 	"github.com/sluicehq/sluice/persistence/internal/disks"
+	"github.com/sluicehq/sluice/persistence/internal/durability"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/migrate"
 	"github.com/sluicehq/sluice/persistence/internal/recovery"
 	"github.com/sluicehq/sluice/persistence/internal/repair"
-	"github.com/sluicehq/sluice/persistence/internal/witness"
 )
 
 // opening starts the parts of a store in order, and brings them to the state that
@@ -66,7 +66,7 @@ func (rc *opening) run() (err error) {
 			return err
 		}
 	}
-	w, err := witness.Load(rc.dir, old)
+	w, err := durability.Load(rc.dir, old)
 	if err != nil && !rc.repair.Accepts(err) {
 		return err
 	}
@@ -105,7 +105,7 @@ func (rc *opening) run() (err error) {
 			return err
 		}
 	}
-	if err := rc.repair.MendDisks(); err != nil {
+	if err := rc.repair.RepairDisks(); err != nil {
 		return err
 	}
 	if err := rc.recover(old, w); err != nil {
@@ -214,7 +214,7 @@ func (rc *opening) abandon() {
 
 // recover learns from Badger what is live, starts the committer, and replays
 // the frames that Badger does not know yet.
-func (rc *opening) recover(old bool, w witness.Testimony) (err error) {
+func (rc *opening) recover(old bool, w durability.Checkpoint) (err error) {
 	rc.queue.high.Store(w.High)
 	rc.queue.highBefore = w.High
 	rc.catalogue.ReserveBelow(w.NextGID)
@@ -246,7 +246,7 @@ func (rc *opening) recover(old bool, w witness.Testimony) (err error) {
 	rc.kv.RaiseSequence(w.Sequence)
 	rc.queue.committer.start()
 	if rc.repair != nil {
-		return rc.repair.Mend(rc.openedAt, w)
+		return rc.repair.Run(rc.openedAt, w)
 	}
 	if err := recovery.Replay(rc.loader, rc.queue, w, rc.queue.indexTails); err != nil {
 		return err

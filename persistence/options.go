@@ -9,8 +9,8 @@ import (
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
+	"github.com/sluicehq/sluice/persistence/internal/durability"
 	"github.com/sluicehq/sluice/persistence/internal/migrate"
-	"github.com/sluicehq/sluice/persistence/internal/witness"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
@@ -83,7 +83,7 @@ type Faults = segment.Faults
 // The steps of the store besides those of its segments.
 const (
 	OpCommit  = badgerdb.OpCommit
-	OpWitness = witness.OpWitness
+	OpWitness = durability.OpCheckpoint
 	OpKeys    = datadir.OpKeys // replaces one of the files with the data keys
 )
 

@@ -7,11 +7,11 @@ import (
 
 	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
+	"github.com/sluicehq/sluice/persistence/internal/durability"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
 	"github.com/sluicehq/sluice/persistence/internal/sharedlog"
-	"github.com/sluicehq/sluice/persistence/internal/witness"
 	"github.com/sluicehq/sluice/persistence/internal/writes"
 )
 
@@ -51,13 +51,13 @@ type writeQueue struct {
 	unflushed unflushedSet
 
 	// mu also guards the appendQueue of each Log.
-	mu     sync.Mutex
-	inTime sync.Cond // a log's late count is less; its lock is mu
-	lazies lazySet
-	pacer  pacer
-	writes uint64 // handed over so far, in all runs
-	spread sharedlog.Spread
-	outbox []item // for the committer; empty whenever mu is free
+	mu           sync.Mutex
+	inTime       sync.Cond // a log's late count is less; its lock is mu
+	intervalLogs intervalSet
+	pacer        pacer
+	writes       uint64 // handed over so far, in all runs
+	spread       sharedlog.Spread
+	outbox       []item // for the committer; empty whenever mu is free
 }
 
 func newWriteQueue(env *writeEnv) *writeQueue {
@@ -96,7 +96,7 @@ func (q *writeQueue) close() bool {
 		q.mu.Unlock()
 		return false
 	}
-	for _, l := range q.lazies.all {
+	for _, l := range q.intervalLogs.all {
 		l.appends.flushDue = true
 		q.schedule(l)
 	}
@@ -188,7 +188,7 @@ func (q *writeQueue) finishWrite(w *Write, failed error) {
 			a.Log.index.Ends(a.entry())
 		}
 		for _, t := range w.Trims {
-			if w.anew() && t.Log == w.Appends[0].Log {
+			if w.resets() && t.Log == w.Appends[0].Log {
 				t.Log.index.StartAt(t.To)
 				t.Log.reclaim.Schedule()
 			}
@@ -205,7 +205,7 @@ func (q *writeQueue) finishWrite(w *Write, failed error) {
 			late = append(late, w.parts[i].log)
 		}
 	}
-	q.landed(w)
+	q.endInFlight(w)
 	w.Done(err)
 	if len(strict)+len(late) > 0 {
 		q.mu.Lock()
@@ -225,7 +225,7 @@ func (q *writeQueue) register(l *Log) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	l.appends.stored = l.Start()
-	q.addLazy(l)
+	q.addIntervalLog(l)
 }
 
 // resume has appends continue where recovery has left the ends of logs.
@@ -249,7 +249,7 @@ func (q *writeQueue) refuse(l *Log) {
 func (q *writeQueue) unregister(l *Log) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.lazies.remove(l)
+	q.intervalLogs.remove(l)
 }
 
 // change has l go by another flush policy and other prefixes of state, while it may
@@ -261,9 +261,9 @@ func (q *writeQueue) change(l *Log, to layout.Registration) error {
 	q.pacer.releaseLog(l, false)
 	was := l.appends.flush
 	l.appends.strict++
-	if to.Flush.Lazy() {
+	if to.Flush.IsInterval() {
 		l.appends.flush, l.appends.leaving = to.Flush, false
-		q.addLazy(l)
+		q.addIntervalLog(l)
 	}
 	busy := l.appends.first != nil || l.appends.working || l.bundles.waits()
 	q.dispatch()
@@ -272,7 +272,7 @@ func (q *writeQueue) change(l *Log, to layout.Registration) error {
 		err = q.Do(&Write{Trims: []Trim{{l, l.Start()}}, Strict: true, behind: l})
 	}
 	if err == nil {
-		err = q.Checkpoint(nil) // a lazy log has no shared frame to replay
+		err = q.Checkpoint(nil) // an interval log has no shared frame to replay
 	}
 	if err == nil {
 		err = q.Do(&Write{Sets: []KV{{Key: keys.Registry(l.index.GID), Value: to.Encode()}}})
@@ -285,11 +285,11 @@ func (q *writeQueue) change(l *Log, to layout.Registration) error {
 	} else {
 		l.appends.flush, l.appends.state = to.Flush, to.State
 		l.index.Reregister(to)
-		if q.lazies.byGID[l.index.GID] == l {
-			q.lazies.add(l)
+		if q.intervalLogs.byGID[l.index.GID] == l {
+			q.intervalLogs.add(l)
 		}
 	}
-	l.appends.leaving = !l.appends.flush.Lazy()
+	l.appends.leaving = !l.appends.flush.IsInterval()
 	q.settle(l)
 	return err
 }
@@ -299,28 +299,28 @@ func (q *writeQueue) change(l *Log, to layout.Registration) error {
 func (q *writeQueue) settle(l *Log) {
 	if l.appends.leaving && l.appends.first == nil {
 		l.appends.leaving = false
-		q.lazies.remove(l)
+		q.intervalLogs.remove(l)
 	}
 }
 
-// addLazy lists l if its policy is lazy; q.mu is held.
-func (q *writeQueue) addLazy(l *Log) {
-	if l.appends.flush.Lazy() {
-		q.lazies.add(l)
+// addIntervalLog lists l if its policy is lazy; q.mu is held.
+func (q *writeQueue) addIntervalLog(l *Log) {
+	if l.appends.flush.IsInterval() {
+		q.intervalLogs.add(l)
 	}
 }
 
-// lazyEnds returns the next offsets of as many lazy logs as the witness has room for.
-func (q *writeQueue) lazyEnds() (ends []witness.LogEnd) {
+// intervalEnds returns the next offsets of as many interval logs as the durability checkpoint has room for.
+func (q *writeQueue) intervalEnds() (ends []durability.LogEnd) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for _, l := range q.lazies.all[:min(len(q.lazies.all), witness.EndsMax)] {
-		ends = append(ends, witness.LogEnd{GID: l.index.GID, Next: l.appends.handed})
+	for _, l := range q.intervalLogs.all[:min(len(q.intervalLogs.all), durability.EndsMax)] {
+		ends = append(ends, durability.LogEnd{GID: l.index.GID, Next: l.appends.handed})
 	}
 	return ends
 }
 
-// whileFlushed calls fn at a time when Badger has every acknowledged write. Lazy logs
+// whileFlushed calls fn at a time when Badger has every acknowledged write. Interval logs
 // acknowledge only after the commit until fn has returned.
 func (q *writeQueue) whileFlushed(fn func()) error {
 	q.mu.Lock()
@@ -328,9 +328,9 @@ func (q *writeQueue) whileFlushed(fn func()) error {
 		q.mu.Unlock()
 		return err
 	}
-	lazies := slices.Clone(q.lazies.all)
-	flushed := make(chan error, len(lazies))
-	for _, l := range lazies {
+	intervalLogs := slices.Clone(q.intervalLogs.all)
+	flushed := make(chan error, len(intervalLogs))
+	for _, l := range intervalLogs {
 		l.appends.strict++
 		l.appends.flushDue, l.appends.flushed = true, append(l.appends.flushed, flushed)
 		q.schedule(l)
@@ -338,7 +338,7 @@ func (q *writeQueue) whileFlushed(fn func()) error {
 	q.mu.Unlock()
 
 	var err error
-	for range lazies {
+	for range intervalLogs {
 		if e := <-flushed; e != nil {
 			err = e
 		}
@@ -349,7 +349,7 @@ func (q *writeQueue) whileFlushed(fn func()) error {
 
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for _, l := range lazies {
+	for _, l := range intervalLogs {
 		l.appends.strict--
 	}
 	return err

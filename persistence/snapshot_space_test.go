@@ -40,7 +40,7 @@ func TestSnapshotGivesWayOnlyIfItKeepsAFullVolumeFull(t *testing.T) {
 		t.Errorf("a snapshot of a full volume: %v", err)
 	}
 	err = copyAfter(func() error {
-		if err := errors.Join(s.Do(&Write{Trims: []Trim{{Log: l, To: 1}}}), s.tender.Tend()); err != nil {
+		if err := errors.Join(s.Do(&Write{Trims: []Trim{{Log: l, To: 1}}}), s.tender.RunPass()); err != nil {
 			t.Fatal(err)
 		}
 		// A link of the test's own keeps these bytes for the next step.
@@ -50,7 +50,7 @@ func TestSnapshotGivesWayOnlyIfItKeepsAFullVolumeFull(t *testing.T) {
 		t.Errorf("a snapshot that prevents a hole: got %v, want ErrNoSpace", err)
 	}
 	err = copyAfter(func() error {
-		if err := errors.Join(os.Remove(spare), s.DeleteLog("big"), s.tender.Tend()); err != nil {
+		if err := errors.Join(os.Remove(spare), s.DeleteLog("big"), s.tender.RunPass()); err != nil {
 			t.Fatal(err)
 		}
 		return nil

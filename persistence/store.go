@@ -12,16 +12,16 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/backup"
 	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
+	"github.com/sluicehq/sluice/persistence/internal/durability"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/mover"
 	"github.com/sluicehq/sluice/persistence/internal/packer"
 	"github.com/sluicehq/sluice/persistence/internal/purge"
+	"github.com/sluicehq/sluice/persistence/internal/reclaim"
 	"github.com/sluicehq/sluice/persistence/internal/repair"
 	"github.com/sluicehq/sluice/persistence/internal/restore"
 	"github.com/sluicehq/sluice/persistence/internal/space"
-	"github.com/sluicehq/sluice/persistence/internal/tender"
-	"github.com/sluicehq/sluice/persistence/internal/witness"
 )
 
 // Store is a node's store. Its methods may be called by anyone at any time.
@@ -35,10 +35,10 @@ type Store struct {
 	space     *space.Gate
 	catalogue *catalogue
 	queue     *writeQueue
-	witness   *witness.Witness
+	witness   *durability.Writer
 	purger    *purge.Purger
 	packer    *packer.Packer
-	tender    *tender.Tender
+	tender    *reclaim.Reclaimer
 	mover     *mover.Mover
 	snapshots *backup.Snapshotter
 	indexEnv  index.Env

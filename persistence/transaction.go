@@ -121,7 +121,7 @@ func (t *txn) write(w *Write) {
 	}
 	for _, tr := range w.Trims {
 		to := min(tr.To, tr.Log.Next())
-		if w.anew() && tr.Log == w.Appends[0].Log {
+		if w.resets() && tr.Log == w.Appends[0].Log {
 			to = tr.To
 		}
 		t.first(tr.Log, to)

@@ -30,14 +30,14 @@ func (q *writeQueue) checkCut(a *Append, n int) error {
 
 func (w *Write) cuts() bool { return len(w.Appends) > 0 && (w.Appends[0].Cut || w.Appends[0].Anew) }
 
-func (w *Write) anew() bool { return len(w.Appends) > 0 && w.Appends[0].Anew }
+func (w *Write) resets() bool { return len(w.Appends) > 0 && w.Appends[0].Anew }
 
 // cut is the entry that cuts its log, if it is the first of a transaction's.
 func (it *item) cut() (e *index.Truncation) {
 	switch {
 	case it.w != nil && it.w.err == nil && it.w.cuts():
 		a := &it.w.Appends[0]
-		return &index.Truncation{Log: a.Log.index, Index: a.Index, Base: a.Base, Anew: a.Anew}
+		return &index.Truncation{Log: a.Log.index, Index: a.Index, Base: a.Base, Reset: a.Anew}
 	case it.b != nil && len(it.b.entries) > 0 && it.b.entries[0].Cut:
 		first := it.b.entries[0]
 		return &index.Truncation{Log: it.b.log.index, Index: first.Index, Base: first.Base}

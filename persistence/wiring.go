@@ -7,18 +7,18 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
 	"github.com/sluicehq/sluice/persistence/internal/compaction"
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
+	"github.com/sluicehq/sluice/persistence/internal/durability"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
 	"github.com/sluicehq/sluice/persistence/internal/mover"
 	"github.com/sluicehq/sluice/persistence/internal/packer"
 	"github.com/sluicehq/sluice/persistence/internal/purge"
+	"github.com/sluicehq/sluice/persistence/internal/reclaim"
 	"github.com/sluicehq/sluice/persistence/internal/recovery"
+	"github.com/sluicehq/sluice/persistence/internal/segscan"
 	"github.com/sluicehq/sluice/persistence/internal/sharedlog"
 	"github.com/sluicehq/sluice/persistence/internal/space"
-	"github.com/sluicehq/sluice/persistence/internal/survey"
-	"github.com/sluicehq/sluice/persistence/internal/tender"
-	"github.com/sluicehq/sluice/persistence/internal/witness"
 )
 
 // newStore connects the parts. What one needs of a part that is built on it, it gets as a function.
@@ -27,15 +27,15 @@ func newStore(path string, o Options) *Store {
 	o = o.withDefaults()
 	ctx, stop := context.WithCancel(context.Background())
 	s := &Store{opt: &o, dir: datadir.New(path, o.forDir()), health: health.New(o.Fatal), stopBackground: stop, stopReadmitting: func() {}}
-	s.dir.SurveyLogs = func() []Doubt { return survey.DoubtLogs(s.dir) }
+	s.dir.ScanLogs = func() []Doubt { return segscan.DoubtLogs(s.dir) }
 	s.kv = badgerdb.New(s.dir, s.health)
 	s.space = space.New(space.Env{
 		Dir: path, Log: o.Log, Health: s.health, Stat: space.Statfs,
 		Pending: func() int64 { return s.kv.SpaceNeeded() + s.catalogue.inFlight() },
 		Holds:   func() string { return s.catalogue.holds() },
 	}, o.MinFree)
-	s.witness = witness.New(s.dir, s.health, func() witness.Testimony {
-		return witness.Testimony{NextGID: s.catalogue.unusedGID(), Ends: s.queue.lazyEnds(), Sequence: s.kv.Sequence(), High: s.queue.high.Load()}
+	s.witness = durability.New(s.dir, s.health, func() durability.Checkpoint {
+		return durability.Checkpoint{NextGID: s.catalogue.unusedGID(), Ends: s.queue.intervalEnds(), Sequence: s.kv.Sequence(), High: s.queue.high.Load()}
 	})
 	s.queue = newWriteQueue(&writeEnv{
 		opt: s.opt, dir: s.dir, kv: s.kv, health: s.health, admit: s.space.AdmitAs, advanced: s.witness.Touch,
@@ -51,20 +51,20 @@ func newStore(path string, o Options) *Store {
 		Packing: func() bool { return s.packer.Behind() },
 	})
 	s.indexEnv = index.Env{Dir: s.dir, KV: s.kv, Health: s.health, Queue: s.queue, Purger: s.purger}
-	s.tender = tender.New(ctx, s.dir, s.kv, s.purger)
+	s.tender = reclaim.New(ctx, s.dir, s.kv, s.purger)
 	s.packer = packer.New(ctx, packer.Env{
 		Dir: s.dir, KV: s.kv, Queue: s.queue, Space: s.space, Purger: s.purger, Erase: s.tender.Forget,
 		Logs: func() []*packer.Log { return partsOf(s.catalogue, func(l *Log) *packer.Log { return l.packing }) },
 	})
 	s.catalogue = &catalogue{
-		opt: s.opt, kv: s.kv, queue: s.queue, witness: s.witness, tender: s.tender, attach: s.newLog,
+		opt: s.opt, kv: s.kv, queue: s.queue, checkpoint: s.witness, reclaimer: s.tender, attach: s.newLog,
 		logs: map[string]*Log{}, gids: map[uint32]*Log{}, raft: map[uint32]bool{}, nextGID: 1,
 	}
 	s.mover = mover.New(ctx, mover.Env{
-		Log: o.Log, Queue: s.queue, Logs: s.catalogue.Indexes, PauseTender: s.tender.Pause,
+		Log: o.Log, Queue: s.queue, Logs: s.catalogue.Indexes, PauseReclaimer: s.tender.Pause,
 		Roll: func(l *index.Log) error { return s.queue.rollDurably(l.GID) },
 	})
-	s.snapshots = &backup.Snapshotter{Env: backup.Env{Dir: s.dir, KV: s.kv, Space: s.space, PauseTender: s.tender.Pause, Freeze: s.catalogue.freeze}}
+	s.snapshots = &backup.Snapshotter{Env: backup.Env{Dir: s.dir, KV: s.kv, Space: s.space, PauseReclaimer: s.tender.Pause, Freeze: s.catalogue.freeze}}
 	return s
 }
 
@@ -86,5 +86,5 @@ func (s *Store) newLog(gid uint32, r layout.Registration) (_ *Log, err error) {
 }
 
 func (s *Store) newLoader() *recovery.Loader {
-	return &recovery.Loader{Dir: s.dir, KV: s.kv, Catalogue: s.catalogue, Tender: s.tender}
+	return &recovery.Loader{Dir: s.dir, KV: s.kv, Catalogue: s.catalogue, Reclaimer: s.tender}
 }

@@ -60,7 +60,7 @@ func (g *group) take(l *Log) {
 	g.log, g.parts, g.bytes, g.acked, g.bundle = l, g.parts[:0], 0, 0, nil
 	g.flush, l.appends.flushDue = l.appends.flushDue, false
 	g.flushed, l.appends.flushed = l.appends.flushed, nil
-	g.strict, g.lazy = l.appends.strict > 0, l.appends.flush.Lazy()
+	g.strict, g.lazy = l.appends.strict > 0, l.appends.flush.IsInterval()
 	g.gather()
 }
 
@@ -133,7 +133,7 @@ func (g *group) write(q *writeQueue) error {
 		}
 		if direct && n < groupWrites {
 			q.mu.Lock()
-			if !g.log.appends.flush.Lazy() { // the policy may have changed
+			if !g.log.appends.flush.IsInterval() { // the policy may have changed
 				g.gather()
 			}
 			q.mu.Unlock()

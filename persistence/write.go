@@ -153,11 +153,11 @@ func (q *writeQueue) place(w *Write) {
 		}
 		a.Base, a.at, a.Log.appends.begun = a.Log.appends.handed, segment.Place{}, true
 		a.Log.appends.handed += record.Offset(a.Count)
-		if n := int64(len(a.Payload)); n > 0 && a.Log.appends.flight.Add(n) == n {
+		if n := int64(len(a.Payload)); n > 0 && a.Log.appends.inFlight.Add(n) == n {
 			q.writing.Add(1)
 		}
 		if a.Index > 0 && len(a.Payload) <= 2*q.opt.Threshold {
-			a.Log.appends.sampleFlight()
+			a.Log.appends.sampleInFlight()
 		}
 		// A leader has stamped its batches, and may be sending them by now.
 		if first := uint64(a.Base) + uint64(a.Skip); a.Count > 0 && binary.BigEndian.Uint64(a.Payload) != first {
@@ -244,7 +244,7 @@ func (q *writeQueue) check(w *Write) error {
 // needsFrame says that the flush policy keeps a out of Badger. The batch of a strict Raft entry waits
 // for a commit anyway, which all logs share; a frame would add an fsync of its own.
 func (a *Append) needsFrame(w *Write) bool {
-	return a.Log.appends.flush.Lazy() && !(w.Strict && a.Index > 0 && a.Count > 0)
+	return a.Log.appends.flush.IsInterval() && !(w.Strict && a.Index > 0 && a.Count > 0)
 }
 
 // overtaken says that what comes behind a must not reach the disk before it. A
@@ -260,11 +260,11 @@ func (a *Append) overtaken() bool {
 // more bytes come with the write itself. The usual amount counts too: clients send in
 // bursts, whose first batches would else be written twice and hold up the rest.
 func (q *writeQueue) busy(l *Log, more int) bool {
-	return max(l.appends.flight.Load()+int64(more), l.appends.usualFlight) > int64(2*q.opt.Threshold)
+	return max(l.appends.inFlight.Load()+int64(more), l.appends.usualInFlight) > int64(2*q.opt.Threshold)
 }
 
 // strict says that w is acknowledged after its commit under every policy.
-func (w *Write) strict() bool { return w.Strict || len(w.parts) > 1 || w.hard || w.anew() }
+func (w *Write) strict() bool { return w.Strict || len(w.parts) > 1 || w.hard || w.resets() }
 
 // appendMeta encodes the changes of state of w.
 func (w *Write) appendMeta(b []byte) []byte {
@@ -305,7 +305,7 @@ func (w *Write) footprint() (p Priority, size int) {
 	}
 	// A sweep may write more tombstones than fit. It stops while Badger can still
 	// flush, unlinks its segments, and continues in the space that this frees.
-	if len(w.Deletes) >= layout.TendKeys && len(w.Appends)+len(w.Trims) == 0 {
+	if len(w.Deletes) >= layout.MaintenanceKeys && len(w.Appends)+len(w.Trims) == 0 {
 		return PriorityProgress, size + len(w.Deletes)*layout.ChangeBytes
 	}
 	return p, size

@@ -81,7 +81,7 @@ func (v *validator) topic(t *Topic) {
 			}
 			v.atValue("SL0163", Error, value, "topic %q: %s", t.Name, why)
 			delete(values, name)
-		} else if remark := configs.Topic.Remark(name); remark != "" {
+		} else if remark := configs.Topic.Warning(name); remark != "" {
 			v.add("SL0164", Note, value.Key, len(name), "topic %q: %s", t.Name, remark)
 		}
 	}

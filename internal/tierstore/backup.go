@@ -29,16 +29,16 @@ type BackupLog interface {
 // for the newest manifest. That is safe since all leaders upload the same committed batches, and a
 // leader confirms its term between writing a manifest and deleting anything.
 //
-// Invariant: each manifest in the store describes a whole copy. So one that begins anew, as after
+// Invariant: each manifest in the store describes a whole copy. So a copy that starts over, as after
 // compaction, has no manifest until it is complete.
 type Backup struct {
 	files
 	log  BackupLog
 	term uint32
 	head Head
-	// anew is the copy that will replace that of head, or nil. anewEnd is where it is complete.
-	anew    *Manifest
-	anewEnd record.Offset
+	// replacement is the copy that will replace that of head, or nil. It is complete at replacementEnd.
+	replacement    *Manifest
+	replacementEnd record.Offset
 	// lastUpload has the manifest that the next upload extends, or is nil.
 	lastUpload *Writer
 	// replacements counts the copies that were completed.
@@ -141,10 +141,10 @@ func (b *Backup) Upload(ctx context.Context, limit int64, buf []byte) (replaced 
 	}
 	b.lastUpload = w
 	from, to := max(w.leader.LocalStart, w.leader.Head.End), w.leader.HighWatermark
-	if b.anew == nil && (w.current == nil || w.current.Start > from || wasteful(w.current, from, b.log.Size())) {
-		b.anew, b.anewEnd = &Manifest{Start: from, End: from}, to
+	if b.replacement == nil && (w.current == nil || w.current.Start > from || wasteful(w.current, from, b.log.Size())) {
+		b.replacement, b.replacementEnd = &Manifest{Start: from, End: from}, to
 	}
-	m := *cmp.Or(b.anew, w.current)
+	m := *cmp.Or(b.replacement, w.current)
 	m.End = max(m.End, from) // what retention has deleted meanwhile becomes a gap
 	var next draft
 	if m.End < to {
@@ -152,10 +152,10 @@ func (b *Backup) Upload(ctx context.Context, limit int64, buf []byte) (replaced 
 			return false, err
 		}
 	}
-	if b.anew == nil {
+	if b.replacement == nil {
 		// Asked after the read. Without a tombstone, a restore would bring back what it has deleted.
 		if missed, err := b.log.LostDeletes(ctx, m.End); missed || err != nil {
-			b.anew, b.anewEnd = &Manifest{Start: from, End: from}, to
+			b.replacement, b.replacementEnd = &Manifest{Start: from, End: from}, to
 			return false, err
 		}
 		if m.End >= to {
@@ -168,14 +168,14 @@ func (b *Backup) Upload(ctx context.Context, limit int64, buf []byte) (replaced 
 			return false, err
 		}
 	}
-	b.anew = &m
-	if m.End < b.anewEnd {
+	b.replacement = &m
+	if m.End < b.replacementEnd {
 		return false, nil
 	}
 	if err := w.publish(m); err != nil {
 		return false, err
 	}
-	b.anew = nil
+	b.replacement = nil
 	b.replacements++
 	return true, nil
 }
@@ -201,7 +201,7 @@ func wasteful(m *Manifest, from record.Offset, size int64) bool {
 }
 
 // Replacing reports that a new copy is incomplete. Trim and Sweep must wait, as they would delete its objects.
-func (b *Backup) Replacing() bool { return b.anew != nil }
+func (b *Backup) Replacing() bool { return b.replacement != nil }
 
 // Close ends a trim or sweep that runs, which would take the files of the partition's next Backup for garbage.
 func (b *Backup) Close() { b.closed = true }

@@ -31,11 +31,11 @@ type searches struct {
 // shared returns the result of load, or of a concurrent call with the same key.
 func shared[T any](t *Tier, key string, load func(context.Context) (T, error)) (T, error) {
 	value, err, _ := t.searches.flights.Do(key, func() (any, error) {
-		if err := t.searches.slots.Acquire(t.life, 1); err != nil {
+		if err := t.searches.slots.Acquire(t.ctx, 1); err != nil {
 			return nil, err
 		}
 		defer t.searches.slots.Release(1)
-		return load(t.life)
+		return load(t.ctx)
 	})
 	result, _ := value.(T)
 	return result, err

@@ -167,7 +167,7 @@ func (l *pieceLoader) load(p *cachedPiece) {
 	}
 	var got content
 	l.inBackground(p, func() (err error) {
-		got, err = get(l.tier.life, p.piece)
+		got, err = get(l.tier.ctx, p.piece)
 		return err
 	}, func(err error) {
 		l.loads--
@@ -241,7 +241,7 @@ func (l *pieceLoader) expire() (done bool) {
 	}
 	l.lendMemory()
 	l.expireArmed = false
-	if len(l.table.logs) == 0 || l.tier.life.Err() != nil {
+	if len(l.table.logs) == 0 || l.tier.ctx.Err() != nil {
 		return true
 	}
 	l.scheduleExpiry()

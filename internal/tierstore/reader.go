@@ -82,17 +82,17 @@ func index[T cached](r Reader, e Extent, wanted request) (value T, err error) {
 
 func (r Reader) manifest() (located, error) {
 	all := Extent{ID: r.head.Manifest, Span: Span{First: r.head.Start, End: r.head.End}}
-	return index[located](r, all, r.indexRequest(all, manifestSuffix, func() (cached, error) { return r.manifestOf(r.tier.life, r.head) }))
+	return index[located](r, all, r.indexRequest(all, manifestSuffix, func() (cached, error) { return r.manifestOf(r.tier.ctx, r.head) }))
 }
 
 func (r Reader) pageRequest(e Extent) request {
-	return r.indexRequest(e, pageSuffix, func() (cached, error) { return r.findPage(r.tier.life, e) })
+	return r.indexRequest(e, pageSuffix, func() (cached, error) { return r.findPage(r.tier.ctx, e) })
 }
 
 func (r Reader) page(e Extent) (*Manifest, error) { return index[*Manifest](r, e, r.pageRequest(e)) }
 
 func (r Reader) footerRequest(o Extent) request {
-	return r.indexRequest(o, "", func() (cached, error) { return r.footerOrRebuilt(r.tier.life, o, r.findFooter) })
+	return r.indexRequest(o, "", func() (cached, error) { return r.footerOrRebuilt(r.tier.ctx, o, r.findFooter) })
 }
 
 func (r Reader) footer(o Extent) (*footer, error) {

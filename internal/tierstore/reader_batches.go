@@ -27,7 +27,7 @@ func (r Reader) cursor(offset record.Offset) cursor {
 
 // detached returns a Reader for work in the background: it waits, and outlives its caller.
 func (r Reader) detached() Reader {
-	r.ctx, r.waker = r.tier.life, nil
+	r.ctx, r.waker = r.tier.ctx, nil
 	return r
 }
 

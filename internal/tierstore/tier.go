@@ -85,7 +85,7 @@ type Tier struct {
 	Counters
 	o        Options
 	settings atomic.Pointer[Settings]
-	life     context.Context // of the cache's loads
+	ctx      context.Context // of the cache's loads
 	end      context.CancelFunc
 
 	pieces              *pieceCache
@@ -113,7 +113,7 @@ func New(o Options) *Tier {
 	t := &Tier{o: o, copyRate: rate.NewLimiter(rate.Inf, rateBurst), fetchRate: rate.NewLimiter(rate.Inf, rateBurst)}
 	t.mergeReads = rate.NewLimiter(mergeReadsPerSecond, parallelMergeReads)
 	t.searches.slots = semaphore.NewWeighted(parallelSearches)
-	t.life, t.end = context.WithCancel(context.Background())
+	t.ctx, t.end = context.WithCancel(context.Background())
 	t.indexes, t.lookups = newCache(o.CacheBytes/8, o.Log), newCache(lookupCacheBytes, o.Log)
 	t.pieces = newPieceCache(t)
 	t.settings.Store(&Settings{})

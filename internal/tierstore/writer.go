@@ -239,7 +239,7 @@ func (w *Writer) discard(names ...string) {
 	if w.Backup && w.ctx.Err() != nil { // the next leader may have continued from the manifest in the footer
 		return
 	}
-	ctx, cancel := context.WithTimeout(w.tier.life, cleanupTimeout)
+	ctx, cancel := context.WithTimeout(w.tier.ctx, cleanupTimeout)
 	defer cancel()
 	for _, name := range names {
 		if w.tier.Delete(ctx, name) != nil {

@@ -8,7 +8,7 @@ type HostPosition struct {
 
 // HostPositions returns the committed ones, in any order.
 func (s *State) HostPositions() (all []HostPosition) {
-	for id, p := range s.producers { // feeders are never packed
+	for id, p := range s.producers { // batches of Kafka sinks are never packed
 		if id >= hostFeederMin && p.count > 0 {
 			all = append(all, HostPosition{id, p.position(), p.lastTime})
 		}

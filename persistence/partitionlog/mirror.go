@@ -37,7 +37,7 @@ func (s *State) forgetAt(at record.Offset, keepHosts bool) {
 		return
 	}
 	kept := map[int64]*producer{}
-	for id, p := range s.producers { // feeders are never packed
+	for id, p := range s.producers { // batches of Kafka sinks are never packed
 		if keepHosts && id >= hostFeederMin && p.txnFirst < 0 {
 			kept[id] = p
 		}

@@ -9,7 +9,7 @@ import (
 // Compaction drops the last batch of an expired producer, and may keep earlier ones. A replica
 // that copies such a log learns an outdated sequence, or never learns that the producer existed.
 
-// CheckRelearned judges again a client's batch for a compacted log, which Check has refused as out
+// CheckRelearned validates again a client's batch for a compacted log, which Check has refused as out
 // of order. If the producer has expired, the answer is that of a replica that has forgotten it.
 // expired says whether one has whose last known batch is at an offset.
 func (s *State) CheckRelearned(b record.Batch, refusal error, expired func(record.Offset) bool) error {

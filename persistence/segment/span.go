@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// spanLife bounds how long a Span is good, and so how long it keeps a deleted file.
-	spanLife = 5 * time.Second
+	// spanTimeout bounds how long a Span is good, and so how long it keeps a deleted file.
+	spanTimeout = 5 * time.Second
 	// recheckAfter is how old the last look at a span's file and pages may be at a send.
 	recheckAfter = 10 * time.Millisecond
 )
@@ -142,7 +142,7 @@ func (s *Span) Send(socket int, at int64, n int) (int, error) {
 	}
 	if time.Since(s.checked) > recheckAfter {
 		s.checked = time.Now()
-		if s.checked.Sub(s.made) > spanLife || !v.unchanged(s) || !resident(v.data, at, s.to) {
+		if s.checked.Sub(s.made) > spanTimeout || !v.unchanged(s) || !resident(v.data, at, s.to) {
 			return 0, ErrStale
 		}
 	}

@@ -38,7 +38,7 @@ func TestSpansAndTrustExpire(t *testing.T) {
 		}
 		time.Sleep(trustFor)
 		s := pin(0)
-		if time.Sleep(spanLife); stale(s) {
+		if time.Sleep(spanTimeout); stale(s) {
 			t.Error("the span is stale too soon")
 		}
 		if time.Sleep(2 * recheckAfter); !stale(s) {

@@ -69,7 +69,7 @@ func invalidReload(format string, args ...any) error {
 // logNoEffect warns if name, which was just set for r, has no effect. Kafka's protocol
 // has no place for a warning in a successful response.
 func logNoEffect(log *slog.Logger, r controller.Resource, name string) {
-	if warning := controller.TableOf(r.Kind).Remark(name); warning != "" {
+	if warning := controller.TableOf(r.Kind).Warning(name); warning != "" {
 		log.Warn(warning, "resource", r.Kind, "name", r.Name)
 	}
 }

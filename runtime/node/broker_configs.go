@@ -108,7 +108,7 @@ func withStaticLimits(l kafka.Limits, given map[string]string) kafka.Limits {
 // those of a server.properties.
 func (ks *kafkaService) logNoEffect() {
 	for _, name := range slices.Sorted(maps.Keys(ks.env.Config.Kafka.Configs)) {
-		if warning := configs.Broker.Remark(name); warning != "" && ks.env.Config.ServerProperties.Line(name) == nil {
+		if warning := configs.Broker.Warning(name); warning != "" && ks.env.Config.ServerProperties.Line(name) == nil {
 			ks.env.Log.Warn(warning, "setting", "broker-configs")
 		}
 	}

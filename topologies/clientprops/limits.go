@@ -37,7 +37,7 @@ const (
 )
 
 // numeric is a setting that Java accepts within java and franz-go within usable.
-// A value between the two is clamped, with a remark.
+// A value between the two is clamped, with a warning.
 func numeric(java, usable bounds, apply func(c *Client, n int64)) property {
 	return property{apply: func(c *Client, s string) error {
 		n, err := number(s, java.min, java.max)

@@ -141,7 +141,7 @@ func (c *Client) limitCiphers(config *tls.Config) []mistake {
 // crlMax bounds a file of revocation lists.
 const crlMax = 4 << 20
 
-// checkRevocation has config refuse revoked brokers. Each connection reads the lists anew.
+// checkRevocation has config refuse revoked brokers. Each connection reads the lists again.
 func (c *Client) checkRevocation(config *tls.Config) []mistake {
 	path := c.values[trust.CRLSetting]
 	if path == "" {

@@ -43,9 +43,9 @@ func refused(why string, t Table) Table {
 	return t
 }
 
-// Remark is what to tell a user who sets name: that it has no effect, and why. It is
+// Warning is what to tell a user who sets name: that it has no effect, and why. It is
 // empty for any other config.
-func (t Table) Remark(name string) string {
+func (t Table) Warning(name string) string {
 	if c, ok := t.Find(name); ok && c.Passive {
 		return fmt.Sprintf("%s has no effect here: %s", name, c.Why)
 	}

@@ -36,18 +36,18 @@ type Policy struct {
 // Resolver returns the resolver for one load of a definition. It sees the class path as
 // it is at the first lookup, so that its answers do not change while the definition runs.
 func (f *Finder) Resolver(p Policy) kinds.Resolver {
-	return &resolver{policy: p, answers: map[question]answer{}, survey: sync.OnceValue(func() *survey { return f.survey(p) })}
+	return &resolver{policy: p, answers: map[question]answer{}, listing: sync.OnceValue(func() *listing { return f.listing(p) })}
 }
 
-// survey is the class path at one moment.
-type survey struct {
+// listing is the class path at one moment.
+type listing struct {
 	*classpath
 	layout  layout
 	runtime Runtime
 	noJava  error
 }
 
-func (f *Finder) survey(p Policy) *survey {
+func (f *Finder) listing(p Policy) *listing {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	l := f.settings.layout()
@@ -59,7 +59,7 @@ func (f *Finder) survey(p Policy) *survey {
 			f.tools = &tools
 		}
 	}
-	s := &survey{layout: l, runtime: Runtime{
+	s := &listing{layout: l, runtime: Runtime{
 		Classpath:   slices.Concat(split(os.Getenv("FLUME_CONF_DIR")), l.classpath, tools.classpath, hivePaths()),
 		LibraryPath: slices.Concat(l.library, tools.library),
 		Options:     f.settings.options(),

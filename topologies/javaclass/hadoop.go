@@ -85,7 +85,7 @@ const (
 
 // runtimeOf is the runtime for a class's JVM. That of the Hive sink has Hive's Thrift first:
 // the metastore client calls a constructor that the Thrift of Flume 1.11 no longer has.
-func (s *survey) runtimeOf(class string) Runtime {
+func (s *listing) runtimeOf(class string) Runtime {
 	runtime := s.runtime
 	if class == hiveSink {
 		runtime.Classpath = slices.Concat(s.hiveThrift(), runtime.Classpath)
@@ -95,7 +95,7 @@ func (s *survey) runtimeOf(class string) Runtime {
 
 // hiveThrift lists the Thrift jars beside the metastore client. If that was copied into
 // Flume's lib, Hive's Thrift cannot be told from Flume's.
-func (s *survey) hiveThrift() (jars []string) {
+func (s *listing) hiveThrift() (jars []string) {
 	_, client, _ := s.find(metastoreClient) // the JVM reports a damaged class
 	lib := filepath.Dir(client)
 	if client == "" || hasFlumeCore(lib) {

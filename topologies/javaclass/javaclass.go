@@ -89,7 +89,7 @@ var sinkWait = kinds.Property{
 const maxListed = 12
 
 // whereLooked lists the class path, and the jars in it that cannot be read.
-func (s *survey) whereLooked() string {
+func (s *listing) whereLooked() string {
 	places := slices.Clone(s.searched)
 	if len(places) > maxListed {
 		places = append(places[:maxListed], fmt.Sprintf("%d more", len(places)-maxListed))
@@ -114,7 +114,7 @@ func (s *survey) whereLooked() string {
 	return text
 }
 
-func (s *survey) howToAdd() string {
+func (s *listing) howToAdd() string {
 	if s.layout.home == "" {
 		return "set FLUME_HOME to Flume's directory, whose lib or plugins.d/NAME/lib holds the jar"
 	}
@@ -123,7 +123,7 @@ func (s *survey) howToAdd() string {
 
 // hintForMissing looks for the class that was meant. It never offers a built-in kind:
 // a user's class with the same simple name does something else.
-func (s *survey) hintForMissing(set *kinds.Set, c kinds.Category, name string) string {
+func (s *listing) hintForMissing(set *kinds.Set, c kinds.Category, name string) string {
 	candidates := s.namesakes(name)
 	if at := strings.LastIndexByte(name, '.'); at > 0 {
 		candidates = slices.Insert(candidates, 0, name[:at]+"$"+name[at+1:])

@@ -65,8 +65,8 @@ type answer struct {
 
 // resolver turns the class names of one definition into kinds.
 type resolver struct {
-	policy Policy
-	survey func() *survey
+	policy  Policy
+	listing func() *listing
 
 	mu      sync.Mutex
 	answers map[question]answer
@@ -93,7 +93,7 @@ func (r *resolver) resolve(set *kinds.Set, c kinds.Category, typ string, refused
 	if interfaces[c] == "" {
 		return nil, nil
 	}
-	s := r.survey()
+	s := r.listing()
 	names := []string{typ}
 	if refused != nil {
 		names = slices.Concat(names, []string{refused.Class}, refused.Aliases)
@@ -129,7 +129,7 @@ func (r *resolver) resolve(set *kinds.Set, c kinds.Category, typ string, refused
 }
 
 // checkRuns says why no JVM can start.
-func (r *resolver) checkRuns(s *survey, name string) *kinds.Refusal {
+func (r *resolver) checkRuns(s *listing, name string) *kinds.Refusal {
 	switch {
 	case !r.policy.AllowExec && !r.policy.Inspect:
 		return &kinds.Refusal{Code: "SL0503", Message: "the Java class " + name + " runs in a child process, which this node does not allow",
@@ -142,7 +142,7 @@ func (r *resolver) checkRuns(s *survey, name string) *kinds.Refusal {
 }
 
 // checkCore says which of Flume's own jars are missing.
-func (s *survey) checkCore(name string) *kinds.Refusal {
+func (s *listing) checkCore(name string) *kinds.Refusal {
 	var missing []string
 	for _, core := range coreJars {
 		if _, origin, _ := s.find(core.class); origin == "" {
@@ -158,7 +158,7 @@ func (s *survey) checkCore(name string) *kinds.Refusal {
 }
 
 // checkClass says why the class cannot be a kind of category c.
-func (s *survey) checkClass(c kinds.Category, name string, file classFile) *kinds.Refusal {
+func (s *listing) checkClass(c kinds.Category, name string, file classFile) *kinds.Refusal {
 	if s.fits(c, file) {
 		return nil
 	}
@@ -186,7 +186,7 @@ func (s *survey) checkClass(c kinds.Category, name string, file classFile) *kind
 }
 
 // durable reports whether the nearest of Flume's own classes above file is a channel that stores every event.
-func (s *survey) durable(file classFile) bool {
+func (s *listing) durable(file classFile) bool {
 	for range maxAncestors {
 		if name, ok := strings.CutPrefix(file.name, "org.apache.flume.channel."); ok {
 			return name == "file.FileChannel" || name == "kafka.KafkaChannel" || name == "jdbc.JdbcChannel"
@@ -200,11 +200,11 @@ func (s *survey) durable(file classFile) bool {
 	return false
 }
 
-func (s *survey) fits(c kinds.Category, file classFile) bool {
+func (s *listing) fits(c kinds.Category, file classFile) bool {
 	return !file.abstract && s.mayImplement(file, interfaces[c])
 }
 
-func (s *survey) hasFitting(c kinds.Category, name string) bool {
+func (s *listing) hasFitting(c kinds.Category, name string) bool {
 	file, origin, err := s.find(name)
 	return origin != "" && err == nil && s.fits(c, file)
 }

@@ -104,7 +104,7 @@ func (s *Set) checkNames(k *Kind) error {
 	return nil
 }
 
-// checkProperties finds the mistakes in a table that would otherwise be blamed on a
+// checkProperties finds the mistakes in a table that would otherwise be reported against a
 // user's file. A property without a Type becomes a String.
 func checkProperties(k *Kind) error {
 	seen := map[string]bool{"instances": k.Category == Sink} // YAML uses it for scaling

@@ -34,7 +34,7 @@ func (r *yamlReader) hostValue(reference string) (string, error) {
 // hostCodes are the faults about commands and Java classes, which depend on the machine.
 var hostCodes = []string{"SL0333", "SL0501", "SL0502", "SL0503", "SL0505"}
 
-// LeaveToHosts drops the faults of edge agents that only their hosts can judge: those about
+// LeaveToHosts drops the faults of edge agents that only their hosts can validate: those about
 // commands and Java classes, and about values with references that the hosts resolve.
 func LeaveToHosts(t *topologies.Topology, faults []topologies.Fault) []topologies.Fault {
 	selectors, open := t.Selectors(), map[topologies.Pos]bool{}

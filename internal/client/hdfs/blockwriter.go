@@ -103,10 +103,10 @@ func (w *blockWriter) recover(ctx context.Context, stage uint64, retried *bool) 
 }
 
 // dropCulprit takes the DataNode that broke the pipeline out of the block. If all are alive
-// and none is blamed, as after a dropped connection, they get one more try.
+// and the error names none, as after a dropped connection, they get one more try.
 func (w *blockWriter) dropCulprit(ctx context.Context, cause error, retried *bool) error {
 	if _, panicked := errors.AsType[*task.Failure](cause); panicked {
-		return cause // no DataNode is to blame
+		return cause // no DataNode has caused it
 	}
 	culprit := w.client.culprit(ctx, &w.block, cause)
 	if culprit == nil {
@@ -130,14 +130,14 @@ func (w *blockWriter) dropCulprit(ctx context.Context, cause error, retried *boo
 // culprit returns the DataNode that caused a failure, or nil. A DataNode that loses its
 // neighbour may close its own connections too, so a probe counts for more than the error.
 func (c *Client) culprit(ctx context.Context, b *block, cause error) *nodeError {
-	blamed, _ := errors.AsType[*nodeError](cause)
-	if blamed != nil && blamed.dead {
-		return blamed
+	culprit, _ := errors.AsType[*nodeError](cause)
+	if culprit != nil && culprit.dead {
+		return culprit
 	}
 	if dead := c.findDead(ctx, b); dead != nil {
 		return dead
 	}
-	return blamed
+	return culprit
 }
 
 // updatePipeline tells the NameNode of the new generation stamp and DataNodes.

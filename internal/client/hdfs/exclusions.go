@@ -135,7 +135,7 @@ func (c *Client) probe(caller context.Context, node datanode, b *block) error {
 	return nil
 }
 
-// nodeError blames a failure of a pipeline on one DataNode.
+// nodeError attributes a failure of a pipeline to one DataNode.
 type nodeError struct {
 	node datanode
 	err  error

@@ -13,7 +13,7 @@ const (
 	// WideGapMin is the least WideGap.
 	WideGapMin       = 1 << 24
 	offsetsPerSecond = 1_000_000
-	offsetGapMax     = 1 << 40 // feeders have 46 bits for a channel's position
+	offsetGapMax     = 1 << 40 // Kafka sinks have 46 bits for a channel's position
 
 	// peakMargin is by what factor a partition may have exceeded its Peak.
 	peakMargin = 10

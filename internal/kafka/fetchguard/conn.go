@@ -39,7 +39,7 @@ type conn struct {
 	head    [responsePrefix]byte
 	got     int    // bytes of head
 	pending []byte // for the client to read next
-	buffer  []byte // of GetBuffer; given back when pending is read
+	buffer  []byte // of GetBuffer; returned to the pool when pending is read
 	passing int    // bytes to pass through after pending
 }
 

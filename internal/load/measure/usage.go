@@ -137,7 +137,7 @@ func (l Latencies) Millis(percentile int) float64 {
 // Spread is the median and the range of some runs.
 type Spread struct{ Median, Min, Max float64 }
 
-// SpreadOf takes a figure of each run. It is zero without runs.
+// SpreadOf takes one value from each run. It is zero without runs.
 func SpreadOf[R any](runs []R, figure func(R) float64) Spread {
 	n := len(runs)
 	if n == 0 {

@@ -13,8 +13,8 @@ import (
 // become a hole. The store may commit in the background meanwhile, but the copy is
 // not atomic: keep the test's own writers still.
 func Copy(from, to string) error {
-	// As after a crash, the witness must not be ahead of Badger, so it is read first.
-	witness, err := os.ReadFile(filepath.Join(from, "witness"))
+	// As after a crash, the durability checkpoint must not be ahead of Badger, so it is read first.
+	checkpoint, err := os.ReadFile(filepath.Join(from, "witness"))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -25,7 +25,7 @@ func Copy(from, to string) error {
 			case d.IsDir():
 				err = os.MkdirAll(target, 0o700)
 			case rel == "witness":
-				err = writeSparse(target, witness)
+				err = writeSparse(target, checkpoint)
 			default:
 				err = copyFile(path, target)
 			}

@@ -108,7 +108,7 @@ func (l layout) bestToMove() (best int) {
 }
 
 // blank reports whether a cell says nothing. A dash in the last column means that there is no
-// error or remark; elsewhere it may be an unknown number.
+// error or warning; elsewhere it may be an unknown number.
 func (l layout) blank(i, row int) bool {
 	cell := l.columns[i].Cells[row]
 	return cell == "" || cell == "-" && l.wraps(i)

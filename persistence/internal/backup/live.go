@@ -21,7 +21,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
-// A snapshot leaves out what the tender would free if it had no delays, and the dead frames of
+// A snapshot leaves out what the reclaimer would free if it had no delays, and the dead frames of
 // shared segments. Only its own transaction and links decide that, since the logs move on. It
 // keeps one place for each log and segment, and nothing for each batch.
 
@@ -31,7 +31,7 @@ const sharedHeadBytes = 100
 // liveFrom is the first live offset outside the generation.
 func (x *snapshotLog) liveFrom() record.Offset { return max(x.start, x.gen.To) }
 
-// deadKey reports whether the tender is going to delete k.
+// deadKey reports whether the reclaimer is going to delete k.
 func (p *Snapshot) deadKey(k []byte) bool {
 	if len(k) < 6 || k[0] != keys.SpaceLog {
 		return false

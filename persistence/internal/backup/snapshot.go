@@ -60,10 +60,10 @@ type Snapshot struct {
 
 // Env is what snapshots know of the store.
 type Env struct {
-	Dir         *datadir.Dir
-	KV          *badgerdb.DB
-	Space       *space.Gate
-	PauseTender func() (resume func())
+	Dir            *datadir.Dir
+	KV             *badgerdb.DB
+	Space          *space.Gate
+	PauseReclaimer func() (resume func())
 	// Freeze calls fn while Badger has every acknowledged write, and no log is created or deleted.
 	Freeze func(fn func(logs []*index.Log, high int64, nextGID uint32)) error
 }
@@ -134,7 +134,7 @@ func (p *Snapshot) use(fn func() error) error {
 func (p *Snapshot) capture() error {
 	s := p.s
 	// No segment may be unlinked or moved between the read transaction and the hard links.
-	defer s.PauseTender()()
+	defer s.PauseReclaimer()()
 	s.Dir.Shared.Deleting.Lock()
 	defer s.Dir.Shared.Deleting.Unlock()
 	logs, err := p.begin()
@@ -163,7 +163,7 @@ func (p *Snapshot) capture() error {
 }
 
 // begin opens the read transaction at a moment when Badger has every acknowledged write,
-// and returns the logs of that moment. Flushing lazy logs is not enough: one could
+// and returns the logs of that moment. Flushing interval logs is not enough: one could
 // acknowledge a record after its flush, and the snapshot hold a commit that depends on that
 // record. So they acknowledge only after the commit until the transaction is open.
 func (p *Snapshot) begin() (logs []*index.Log, err error) {

@@ -178,15 +178,15 @@ func badgerOptions(dir string, key []byte, logger badgerLog) (badger.Options, er
 	return deferCompaction(o), nil
 }
 
-// Figures are the files of Badger. Those of memtables and value logs are
+// Stats describe the files of Badger. Those of memtables and value logs are
 // sparse: what counts is what they take.
-type Figures struct {
+type Stats struct {
 	Tables, Memtables                        int
 	TableBytes, MemtableBytes, ValueLogBytes int64
 }
 
-// Figures measures Badger's files.
-func (s *DB) Figures() (f Figures, err error) {
+// Stats measures Badger's files.
+func (s *DB) Stats() (f Stats, err error) {
 	files, err := os.ReadDir(s.dir.BadgerDir())
 	for _, file := range files {
 		f.add(s.dir.BadgerDir(), file.Name())
@@ -194,7 +194,7 @@ func (s *DB) Figures() (f Figures, err error) {
 	return f, err
 }
 
-func (b *Figures) add(dir, name string) {
+func (b *Stats) add(dir, name string) {
 	var st unix.Stat_t
 	if unix.Stat(filepath.Join(dir, name), &st) != nil {
 		return

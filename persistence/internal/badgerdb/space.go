@@ -33,7 +33,7 @@ func memtableLogs(dir string) (names []string, bytes int64) {
 	for _, f := range files {
 		if filepath.Ext(f.Name()) == ".mem" {
 			names = append(names, f.Name())
-			var size Figures
+			var size Stats
 			size.add(dir, f.Name())
 			bytes += min(size.MemtableBytes, layout.MemtableBytes+layout.TxnBytes) // a copied file may have lost its holes
 		}

@@ -66,7 +66,7 @@ func (s *DB) StaleBytes() (n int64) {
 // Deleting it has the next compaction rewrite the table.
 func (s *DB) StaleProbes() (probes [][]byte) {
 	for _, t := range s.staleTables() {
-		if first := y.ParseKey(t.Left); len(first) < 1<<10 && len(probes) < layout.TendKeys/2 {
+		if first := y.ParseKey(t.Left); len(first) < 1<<10 && len(probes) < layout.MaintenanceKeys/2 {
 			probes = append(probes, append(bytes.Clone(first), "\x00\x00purge\x00"...))
 		}
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
-// ErrTrimmed answers a read of what was given back.
+// ErrTrimmed answers a read of records that were trimmed.
 var ErrTrimmed = errors.New("the offset is below the log start")
 
 // Read implements persistence.Log.Read.
@@ -164,7 +164,7 @@ func scrubOnce(l *index.Log, from, to record.Offset, limit int) (next record.Off
 		return false, nil
 	}
 	reached, err := l.Walk(from, end, cut, take)
-	if more := err == nil && reached == end; !l.Policy().Lazy() { // those of a lazy log are not on the disk yet
+	if more := err == nil && reached == end; !l.Policy().IsInterval() { // those of an interval log are not on the disk yet
 		for _, e := range memory {
 			if more && e.Last >= from && e.Base < to {
 				more, _ = take(e, nil)

@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/persistence/channelstate"
+	"github.com/sluicehq/sluice/persistence/internal/durability"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
 	"github.com/sluicehq/sluice/persistence/internal/recovery"
-	"github.com/sluicehq/sluice/persistence/internal/witness"
 )
 
 // AgentState is what a store holds of one agent. FORMAT.md describes the keys and values.
@@ -36,7 +36,7 @@ func ReadAgentState(ld *recovery.Loader, agent string) (_ *AgentState, err error
 	if err := in.Dir.CheckFormat(true); err != nil {
 		return nil, err
 	}
-	w, err := witness.Load(in.Dir, true)
+	w, err := durability.Load(in.Dir, true)
 	if err != nil {
 		return nil, err
 	}

@@ -10,11 +10,11 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/batchio"
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
 	"github.com/sluicehq/sluice/persistence/internal/disks"
+	"github.com/sluicehq/sluice/persistence/internal/durability"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
 	"github.com/sluicehq/sluice/persistence/internal/recovery"
-	"github.com/sluicehq/sluice/persistence/internal/witness"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -93,7 +93,7 @@ func (in *inspector) inspect(load func() *recovery.Loader) (r Report, err error)
 
 func (in *inspector) inspectStore(load func() *recovery.Loader) (r Report, err error) {
 	if !datadir.Exists(in.Dir.Path) {
-		if _, err := witness.Load(in.Dir, false); err != nil {
+		if _, err := durability.Load(in.Dir, false); err != nil {
 			return r, err
 		}
 		return r, errors.New("the directory holds no sluice data; check the path")
@@ -101,7 +101,7 @@ func (in *inspector) inspectStore(load func() *recovery.Loader) (r Report, err e
 	if err := in.Dir.CheckFormat(true); err != nil {
 		return r, err
 	}
-	w, err := witness.Load(in.Dir, true)
+	w, err := durability.Load(in.Dir, true)
 	if err != nil {
 		return r, err
 	}
@@ -139,7 +139,7 @@ func (in *inspector) inspectStore(load func() *recovery.Loader) (r Report, err e
 }
 
 // inspectBadger looks at a copy of the Badger in from.
-func (in *inspector) inspectBadger(from string, r Report, w witness.Testimony) (Report, error) {
+func (in *inspector) inspectBadger(from string, r Report, w durability.Checkpoint) (Report, error) {
 	defer in.Dir.CloseSegments()
 	copied, err := os.MkdirTemp("", "sluice-check-")
 	if err != nil {
@@ -154,7 +154,7 @@ func (in *inspector) inspectBadger(from string, r Report, w witness.Testimony) (
 }
 
 // openCopy copies the Badger in from to the empty directory copied, and opens it there.
-func (in *inspector) openCopy(from, copied string, w witness.Testimony) error {
+func (in *inspector) openCopy(from, copied string, w durability.Checkpoint) error {
 	// A missing directory is inspected like an empty one, which reports what it held.
 	if _, err := os.Stat(from); !errors.Is(err, os.ErrNotExist) {
 		if err := badgerdb.Copy(from, copied, false); err != nil {
@@ -182,7 +182,7 @@ func (in *inspector) openCopy(from, copied string, w witness.Testimony) error {
 }
 
 // inspectLogs reads every batch of every log.
-func (in *inspector) inspectLogs(r Report, w witness.Testimony) (Report, error) {
+func (in *inspector) inspectLogs(r Report, w durability.Checkpoint) (Report, error) {
 	if err := in.KV.LoadSequence(); err != nil {
 		return r, err
 	}
@@ -250,8 +250,8 @@ func (r *LogReport) addTail(t *recovery.Tail) {
 
 // remark adds the voids of the log of t, and what it may have lost behind its
 // tail, which the next start will take.
-func (in *inspector) remark(rs []health.Doubt, t *recovery.Tail, w witness.Testimony) ([]health.Doubt, error) {
-	voids, err := t.Log.Voids()
+func (in *inspector) remark(rs []health.Doubt, t *recovery.Tail, w durability.Checkpoint) ([]health.Doubt, error) {
+	voids, err := t.Log.OffsetGaps()
 	if err != nil {
 		return rs, err
 	}
@@ -260,12 +260,12 @@ func (in *inspector) remark(rs []health.Doubt, t *recovery.Tail, w witness.Testi
 			rs = append(rs, health.Doubt{Log: t.Log.Name, First: v.First, Next: v.Next, What: v.Why})
 		}
 	}
-	if t.Log.Policy().Lazy() && witness.MachineStopped(in.Dir, w) {
+	if t.Log.Policy().IsInterval() && durability.MachineStopped(in.Dir, w) {
 		end := t.Log.Next()
 		for _, f := range t.Frames {
 			end = max(end, f.Base+record.Offset(f.Count))
 		}
-		rs = append(rs, recovery.LazyDoubt(t.Log, end, w))
+		rs = append(rs, recovery.IntervalDoubt(t.Log, end, w))
 	}
 	return rs, nil
 }

@@ -11,10 +11,10 @@ import (
 	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
 	"github.com/sluicehq/sluice/persistence/internal/disks"
+	"github.com/sluicehq/sluice/persistence/internal/durability"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/recovery"
-	"github.com/sluicehq/sluice/persistence/internal/witness"
 )
 
 // DiskReport is one directory of a Report.
@@ -44,7 +44,7 @@ type diskView struct {
 }
 
 func openDisks(dir *datadir.Dir) (*diskView, error) {
-	found, err := dir.Disks.Salvage(witness.LastSequence(dir.Path))
+	found, err := dir.Disks.Salvage(durability.LastSequence(dir.Path))
 	if err != nil {
 		return nil, err
 	}

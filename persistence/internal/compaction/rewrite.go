@@ -142,7 +142,7 @@ func (r *Rewrite) Keep(e layout.Entry, payload []byte) error {
 	if err := r.put(e, payload); err != nil {
 		return fmt.Errorf("compact %s: %w", r.l.index.Name, err)
 	}
-	if r.size < layout.RewriteBytes && len(r.w.Sets) < layout.TendKeys && r.unsynced < layout.GroupBytes {
+	if r.size < layout.RewriteBytes && len(r.w.Sets) < layout.MaintenanceKeys && r.unsynced < layout.GroupBytes {
 		return nil
 	}
 	return r.flush()

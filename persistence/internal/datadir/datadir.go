@@ -54,8 +54,8 @@ type Dir struct {
 	ID        string
 	Boot      [16]byte
 	Restoring bool // in Restore.Finish only
-	// SurveyLogs, unless nil, says what each log would lose without Badger.
-	SurveyLogs func() []health.Doubt
+	// ScanLogs, unless nil, says what each log would lose without Badger.
+	ScanLogs func() []health.Doubt
 }
 
 func New(path string, opt Options) *Dir {
@@ -155,8 +155,8 @@ func (dd *Dir) DoubtAll(what string) error { return dd.Damaged(health.Doubt{What
 
 // Damaged returns the error for doubts about the whole store, and what they may mean for each log.
 func (dd *Dir) Damaged(doubts ...health.Doubt) error {
-	if dd.SurveyLogs != nil {
-		doubts = append(doubts, dd.SurveyLogs()...)
+	if dd.ScanLogs != nil {
+		doubts = append(doubts, dd.ScanLogs()...)
 	}
 	return &health.ErrDamaged{Dir: dd.Path, Doubts: doubts}
 }

@@ -22,11 +22,11 @@ func (d *Disk) Do(op func() error) error {
 	}
 	d.running.Add(1) // first, or the disk could go and return between the two
 	defer d.running.Add(-1)
-	life := d.life.Load()
-	if life.Err() != nil {
-		return context.Cause(life)
+	online := d.period.Load()
+	if online.Err() != nil {
+		return context.Cause(online)
 	}
-	return d.call(life, op)
+	return d.call(online, op)
 }
 
 func (d *Disk) call(ctx context.Context, op func() error) error {
@@ -84,7 +84,7 @@ func (d *Disk) change(op func() error) error {
 	return d.Do(func() error {
 		err := op()
 		if d.Main() || !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
-			return d.blame(err)
+			return d.failOn(err)
 		}
 		d.set.mu.Lock()
 		defer d.set.mu.Unlock()
@@ -103,13 +103,13 @@ func (d *Disk) Sync(op func() error) error {
 		if errors.Is(err, os.ErrPermission) { // NFS says so of pages that it has dropped
 			d.Fail(err)
 		}
-		return d.blame(err)
+		return d.failOn(err)
 	})
 }
 
-// blame takes a data disk offline for err, unless that says nothing about the disk. A file may have
+// failOn takes a data disk offline for err, unless that says nothing about the disk. A file may have
 // gone with its log.
-func (d *Disk) blame(err error) error {
+func (d *Disk) failOn(err error) error {
 	switch {
 	case err == nil, d.Main(), errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE), errors.Is(err, ErrOffline):
 		return err

@@ -155,7 +155,7 @@ func (c *contents) eachNeed(fn func(gid uint32, id SegmentID, bytes int64)) {
 	}
 }
 
-// weighFiles judges the files that no link leads to. A crash leaves those of an interrupted creation,
+// weighFiles classifies the files that no link leads to. A crash leaves those of an interrupted creation,
 // move or deletion, and a disk that was offline has all that was deleted meanwhile.
 func (d *decision) weighFiles(c *contents, r registry, whole map[uint32]bool) {
 	for _, disk := range r.Disks {

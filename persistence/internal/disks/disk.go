@@ -23,10 +23,10 @@ type Disk struct {
 	Path   string
 
 	set      *Set
-	life     atomic.Pointer[life]    // changes under Set.mu
-	lock     atomic.Pointer[os.File] // flocked; probes write to it
-	running  atomic.Int32            // calls, abandoned ones included
-	readOnly atomic.Bool             // as it was found when it came online
+	period   atomic.Pointer[onlinePeriod] // changes under Set.mu
+	lock     atomic.Pointer[os.File]      // flocked; probes write to it
+	running  atomic.Int32                 // calls, abandoned ones included
+	readOnly atomic.Bool                  // as it was found when it came online
 
 	stamping  sync.Mutex
 	stamped   atomic.Bool // since it came online
@@ -50,15 +50,15 @@ type Disk struct {
 	condition
 }
 
-// life ends when a disk goes offline. One that returns gets another.
-type life struct {
+// onlinePeriod ends when a disk goes offline. One that returns gets another.
+type onlinePeriod struct {
 	context.Context
 	end context.CancelCauseFunc
 }
 
-func newLife() *life {
+func newOnlinePeriod() *onlinePeriod {
 	ctx, end := context.WithCancelCause(context.Background())
-	return &life{ctx, end}
+	return &onlinePeriod{ctx, end}
 }
 
 // Main reports whether d has Badger.
@@ -68,7 +68,7 @@ func (d *Disk) Main() bool { return d.Index == 0 }
 func (d *Disk) present() bool { return d.listed || d.segments > 0 }
 
 // Failure returns why d is offline, or nil.
-func (d *Disk) Failure() error { return context.Cause(d.life.Load()) }
+func (d *Disk) Failure() error { return context.Cause(d.period.Load()) }
 
 // ReadOnly reports whether d is on a read-only volume. Its segments are read and moved, but not deleted.
 func (d *Disk) ReadOnly() bool { return d.readOnly.Load() }
@@ -109,9 +109,9 @@ func (d *Disk) goOffline(why error, final bool) (news bool) {
 			p.failure.Store(&err)
 		}
 	}
-	ended := newLife()
+	ended := newOnlinePeriod()
 	ended.end(err)
-	d.life.Swap(ended).end(err)
+	d.period.Swap(ended).end(err)
 	d.running.Add(1)
 	task.Go(health.StopNode, func() {
 		defer d.running.Add(-1)
@@ -128,7 +128,7 @@ func (d *Disk) revive() bool {
 		return false
 	}
 	d.condition = condition{}
-	d.life.Store(newLife())
+	d.period.Store(newOnlinePeriod())
 	return true
 }
 

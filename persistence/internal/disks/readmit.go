@@ -142,7 +142,7 @@ func (d *Disk) takeBack(ctx context.Context, verdict decision, index Index) erro
 		if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 			return nil
 		}
-		return d.blame(err)
+		return d.failOn(err)
 	})
 	if err != nil {
 		return err

@@ -20,8 +20,8 @@ import (
 type Salvage struct {
 	set     *Set
 	Links   []Link
-	Defects []string // what Mend would rewrite
-	// MainIsOlder says that a data disk has run with a newer main disk. Mend takes it all the same.
+	Defects []string // what Repair would rewrite
+	// MainIsOlder says that a data disk has run with a newer main disk. Repair takes it all the same.
 	MainIsOlder bool
 	Sequence    uint64 // the last transaction that any data disk has recorded
 

@@ -91,7 +91,7 @@ func (s *Set) owner() string {
 
 func (s *Set) add(number uint32, path string) *Disk {
 	d := &Disk{Number: number, Path: path, Index: len(s.all), set: s, listed: true, nextStamp: rand.Text(), reads: map[*int]struct{}{}}
-	d.life.Store(newLife())
+	d.period.Store(newOnlinePeriod())
 	s.all = append(s.all, d)
 	return d
 }

@@ -64,7 +64,7 @@ func (d *Disk) rankFor(atHome bool) rank {
 	switch {
 	case d.Main() && d.full:
 		return lastResort
-	case d.full || d.draining || d.ReadOnly() || !d.Main() && !d.registered || d.life.Load().Err() != nil:
+	case d.full || d.draining || d.ReadOnly() || !d.Main() && !d.registered || d.period.Load().Err() != nil:
 		return unusable
 	case d.slow || d.cordoned && !atHome:
 		return avoided

@@ -13,7 +13,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/health"
 )
 
-// Index is the store's logs, as a Set needs them to judge its disks.
+// Index is the store's logs, as a Set needs them to verify its disks.
 type Index interface {
 	// Needs reads the index of the wanted logs, which must not change meanwhile.
 	Needs(wanted func(gid uint32) bool) (Needs, error)

@@ -25,7 +25,7 @@ import (
 type Cuts struct {
 	// number counts them, twice each: it is odd while Badger is being cut.
 	number atomic.Uint64
-	anews  atomic.Uint64 // how often the log has begun anew
+	resets atomic.Uint64 // how often the log was reset
 	mu     sync.Mutex    // held while it is odd
 }
 
@@ -39,7 +39,7 @@ func (c *Cuts) HoldReaders() {
 func (c *Cuts) Count() uint64 { return c.number.Load() }
 
 // Resets counts the calls of StartAt.
-func (c *Cuts) Resets() uint64 { return c.anews.Load() }
+func (c *Cuts) Resets() uint64 { return c.resets.Load() }
 
 // since waits for a cut that is under way, and says whether there was one
 // since the number was before.
@@ -56,12 +56,12 @@ func (c *Cuts) since(before uint64) bool {
 var ErrCut = errors.New("batch was truncated by a new leader")
 
 // Truncation is a cut on its way: what has index, or began at base, goes, and so
-// does all behind it. Of a log that begins anew these are of the entry before.
+// does all behind it. After a reset these are of the entry before.
 type Truncation struct {
 	Log   *Log
 	Index uint64
 	Base  record.Offset
-	Anew  bool
+	Reset bool
 }
 
 // Prepare returns the changes that take the losers away. They belong into the transaction that
@@ -70,8 +70,8 @@ type Truncation struct {
 func (c *Truncation) Prepare(limit int, shorten func(writes.Changes) error) (change writes.Changes, err error) {
 	l := c.Log
 	l.Editor.truncations.Add(1)
-	voids := c.Base
-	if c.Anew {
+	gapsFrom := c.Base
+	if c.Reset {
 		if err := c.reach(); err != nil {
 			return change, err
 		}
@@ -92,8 +92,8 @@ func (c *Truncation) Prepare(limit int, shorten func(writes.Changes) error) (cha
 		return change, err
 	}
 	change.Deletes = keysOf(losers)
-	err = l.KV.Scan(keys.Log(l.GID, keys.Voids), keys.Log(l.GID, keys.Voids), func(k, v []byte) error {
-		if keys.OffsetOf(k) >= voids || c.Anew && len(v) >= 8 && keys.OffsetOf(v[:8]) > voids {
+	err = l.KV.Scan(keys.Log(l.GID, keys.OffsetGaps), keys.Log(l.GID, keys.OffsetGaps), func(k, v []byte) error {
+		if keys.OffsetOf(k) >= gapsFrom || c.Reset && len(v) >= 8 && keys.OffsetOf(v[:8]) > gapsFrom {
 			change.Deletes = append(change.Deletes, slices.Clone(k))
 		}
 		return nil
@@ -104,7 +104,7 @@ func (c *Truncation) Prepare(limit int, shorten func(writes.Changes) error) (cha
 // Committed makes the edits stale that began during the truncation.
 func (c *Truncation) Committed() { c.Log.Editor.truncations.Add(1) }
 
-// reach lets the cut of a log that begins anew begin with the first entry that
+// reach lets the truncation of a log that is reset begin with the first entry that
 // must not be found any more: behind the index, or where the log will go on.
 // What lies before it goes as trimmed entries do.
 func (c *Truncation) reach() error {
@@ -133,7 +133,7 @@ func (l *Log) ReleaseReaders() {
 // StartAt is where a log that was reset starts for its readers.
 func (l *Log) StartAt(start record.Offset) {
 	l.SetStart(max(l.Start(), start))
-	l.Cuts.anews.Add(1)
+	l.Cuts.resets.Add(1)
 }
 
 // loser is an index value that goes, with its first and last Raft index.

@@ -32,7 +32,7 @@ type Env struct {
 
 // Log is the index of one log, with the segments that it points into. The invariants:
 //
-//   - Each offset from Start to Next is in one batch or in a void. Anything else is damage.
+//   - Each offset from Start to Next is in one batch or in an offset gap. Anything else is damage.
 //   - An acknowledged batch is in memory before Next passes it, and in Badger before it leaves memory.
 //   - Once the store is open, live values change only in an Edit, a Truncation or with a new Generation.
 //     Readers take no lock against those: a read that fails is repeated if the Version has changed.
@@ -50,8 +50,8 @@ type Log struct {
 	Memory Memory
 	Editor Editor
 	Cuts   Cuts
-	gen    atomic.Pointer[Generation]   // nil: the log is as it was written
-	lost   atomic.Pointer[layout.Voids] // as read last
+	gen    atomic.Pointer[Generation]        // nil: the log is as it was written
+	lost   atomic.Pointer[layout.OffsetGaps] // as read last
 
 	raft, deleted atomic.Bool
 	onDamage      atomic.Pointer[func(*health.ErrDamaged)]

@@ -65,13 +65,13 @@ func (l *Log) ScanEntries(g *Generation, from record.Offset, fn func(e layout.En
 // told of: a truncation during the scan looks the same.
 func (l *Log) ScanValues(from record.Offset, fn func(x layout.IndexValue, from record.Offset) error) error {
 	end := l.storedEnd()
-	voids, err := l.Voids()
+	gaps, err := l.OffsetGaps()
 	if err != nil {
 		return err
 	}
 	next, begun := from, false
 	missing := func(to record.Offset) error {
-		if at := voids.Past(next); at < to {
+		if at := gaps.Past(next); at < to {
 			return l.Lacks(at, to, ErrNoEntry.Error())
 		}
 		return nil

@@ -73,13 +73,13 @@ func (l *Log) walkIn(g *Generation, from, end record.Offset, fn func(e layout.En
 		return end, nil
 	}
 	want = -1 // the base of the next batch; the first may begin before from
-	voids, err := l.Voids()
+	gaps, err := l.OffsetGaps()
 	if err != nil {
 		return 0, err
 	}
 	skip := func(to record.Offset) error {
 		at := max(want, from)
-		if at = voids.Past(at); at < to {
+		if at = gaps.Past(at); at < to {
 			if l.Start() > at {
 				return nil // trimmed meanwhile
 			}
@@ -122,16 +122,16 @@ func (l *Log) walkIn(g *Generation, from, end record.Offset, fn func(e layout.En
 
 var ErrNoEntry = errors.New("missing from the index in Badger")
 
-func (l *Log) Voids() (v layout.Voids, err error) {
+func (l *Log) OffsetGaps() (v layout.OffsetGaps, err error) {
 	if known := l.lost.Load(); known != nil {
 		return *known, nil
 	}
-	prefix := keys.Log(l.GID, keys.Voids)
+	prefix := keys.Log(l.GID, keys.OffsetGaps)
 	err = l.KV.Scan(prefix, prefix, func(k, value []byte) error {
 		if len(value) < 8 {
 			return fmt.Errorf("log %s: corrupt offset gap record (%d bytes)", l.Name, len(value))
 		}
-		v = append(v, layout.Void{Span: layout.Span{First: keys.OffsetOf(k), Next: keys.OffsetOf(value[:8])}, Why: string(value[8:])})
+		v = append(v, layout.OffsetGap{Span: layout.Span{First: keys.OffsetOf(k), Next: keys.OffsetOf(value[:8])}, Why: string(value[8:])})
 		return nil
 	})
 	if err == nil && l.Health.Live.Load() {

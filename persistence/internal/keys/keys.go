@@ -52,9 +52,9 @@ func AppendRecordless(b []byte, gid uint32, index uint64) []byte {
 
 func Entry(gid uint32, last record.Offset) []byte { return AppendEntry(nil, gid, last) }
 
-// Void says that no records lie from base on, up to the offset in its value.
-func Void(gid uint32, base record.Offset) []byte {
-	return binary.BigEndian.AppendUint64(Log(gid, Voids), uint64(base))
+// OffsetGap says that no records lie from base on, up to the offset in its value.
+func OffsetGap(gid uint32, base record.Offset) []byte {
+	return binary.BigEndian.AppendUint64(Log(gid, OffsetGaps), uint64(base))
 }
 
 // AppendName appends s with its length, so that no name is the beginning of another.
@@ -86,7 +86,7 @@ const (
 	Batches    = 'o' // index values, by their last offset
 	Compacted  = 'w' // those of a generation
 	Recordless = 'n' // raft entries without records, by index
-	Voids      = 'v' // offset gaps
+	OffsetGaps = 'v' // offset gaps
 	Start      = 'f' // the log start offset
 	Position   = 'p' // up to where Badger knows the log's frames
 )

@@ -47,26 +47,26 @@ func DecodeMark(v []byte) (m Mark, err error) {
 
 type Span struct{ First, Next record.Offset }
 
-// Voids are the ranges in which no records lie: lost in a repair, or skipped after
+// OffsetGaps are the ranges in which no records lie: lost in a repair, or skipped after
 // a crash or a restore. They ascend.
-type Voids []Void
+type OffsetGaps []OffsetGap
 
-type Void struct {
+type OffsetGap struct {
 	Span
 	Why string
 }
 
-// LostInRepair is the Why of a void that once had records, or must count as if it had.
+// LostInRepair is the Why of an offset gap that once had records, or must count as if it had.
 const LostInRepair = "permanently lost; accepted in a repair"
 
-// SkippedByRepair is the Why of the void with which a repair ends a log.
+// SkippedByRepair is the Why of the offset gap with which a repair ends a log.
 const SkippedByRepair = "skipped by a repair"
 
 // Lost reports that v once had records.
-func (v Void) Lost() bool { return v.Why == LostInRepair }
+func (v OffsetGap) Lost() bool { return v.Why == LostInRepair }
 
-// Past is the first offset from at on that lies in no void.
-func (v Voids) Past(at record.Offset) record.Offset {
+// Past is the first offset from at on that lies in no offset gap.
+func (v OffsetGaps) Past(at record.Offset) record.Offset {
 	for _, s := range v {
 		if s.First <= at && at < s.Next {
 			at = s.Next
@@ -75,9 +75,9 @@ func (v Voids) Past(at record.Offset) record.Offset {
 	return at
 }
 
-// VoidOf is what is kept of a range in which no records lie.
-func VoidOf(gid uint32, s Span, why string) KV {
-	return KV{keys.Void(gid, s.First), append(keys.AppendOffset(nil, s.Next), why...)}
+// EncodeOffsetGap is what is kept of a range in which no records lie.
+func EncodeOffsetGap(gid uint32, s Span, why string) KV {
+	return KV{keys.OffsetGap(gid, s.First), append(keys.AppendOffset(nil, s.Next), why...)}
 }
 
 func FrameSpan(f *segment.Frame) Span { return Span{f.Base, f.Base + record.Offset(f.Count)} }

@@ -108,23 +108,23 @@ type policyKind uint8
 const (
 	policyUnset policyKind = iota
 	policyAlways
-	policyLazy
+	policyInterval
 )
 
 // Always acknowledges what is on disk.
 var Always = Policy{kind: policyAlways}
 
 // Interval implements persistence.Interval.
-func Interval(d time.Duration) Policy { return Policy{kind: policyLazy, every: d} }
+func Interval(d time.Duration) Policy { return Policy{kind: policyInterval, every: d} }
 
 // ParsePolicy implements persistence.ParsePolicy.
 func ParsePolicy(s string) (Policy, error) {
-	switch d, lazy := strings.CutPrefix(s, "interval:"); {
+	switch d, isInterval := strings.CutPrefix(s, "interval:"); {
 	case s == "always":
 		return Always, nil
 	case s == "os":
 		return Interval(time.Second), nil
-	case lazy:
+	case isInterval:
 		every, err := time.ParseDuration(d)
 		if err != nil || every <= 0 {
 			return Policy{}, fmt.Errorf("flush policy %q: want a duration above zero after interval:", s) //nolint:staticcheck // the colon is syntax
@@ -138,14 +138,15 @@ func (p Policy) String() string {
 	switch p.kind {
 	case policyAlways:
 		return "always"
-	case policyLazy:
+	case policyInterval:
 		return "interval:" + p.every.String()
 	}
 	return ""
 }
 
-// Lazy reports whether writes are acknowledged before their fsync.
-func (p Policy) Lazy() bool { return p.kind == policyLazy }
+// IsInterval reports whether writes are acknowledged before their fsync, which follows within Every.
+// A log with such a policy is an interval log.
+func (p Policy) IsInterval() bool { return p.kind == policyInterval }
 
-// Every is the interval of a lazy policy.
+// Every is the interval of an interval policy.
 func (p Policy) Every() time.Duration { return p.every }

@@ -54,8 +54,8 @@ const (
 	GroupBytes  = 16 << 20 // written before one sync
 )
 
-// TendKeys is how many keys one write of background work changes.
-const TendKeys = 1000
+// MaintenanceKeys is how many keys one write of background work changes.
+const MaintenanceKeys = 1000
 
 // RewriteBytes bounds what one transaction takes of a rewriting.
 const RewriteBytes = TxnBytes / 2

@@ -31,13 +31,13 @@ func (s Store) nameLosses(progress Progress) error {
 	logs := s.Logs()
 	for i, l := range logs {
 		progress(i, len(logs))
-		gaps, err := l.Voids()
+		gaps, err := l.OffsetGaps()
 		if err != nil {
 			return err
 		}
 		for _, gap := range gaps {
 			if gap.Why == lostInFirstRelease {
-				sets = append(sets, layout.VoidOf(l.GID, gap.Span, layout.LostInRepair))
+				sets = append(sets, layout.EncodeOffsetGap(l.GID, gap.Span, layout.LostInRepair))
 			}
 		}
 	}

@@ -48,8 +48,8 @@ type Env struct {
 	Logs  func() []*index.Log
 	// Roll returns once the log's own segments have a new, durable last one.
 	Roll func(*index.Log) error
-	// PauseTender keeps segments from being deleted, and a backup from linking them.
-	PauseTender func() (resume func())
+	// PauseReclaimer keeps segments from being deleted, and a backup from linking them.
+	PauseReclaimer func() (resume func())
 }
 
 // Mover moves one segment at a time.
@@ -173,7 +173,7 @@ func (m *Mover) Save(logs ...*index.Log) error {
 			sets = append(sets, layout.KV{Key: keys.Home(l.GID), Value: home})
 		}
 	}
-	for chunk := range slices.Chunk(sets, layout.TendKeys) {
+	for chunk := range slices.Chunk(sets, layout.MaintenanceKeys) {
 		if err := m.Queue.Apply(writes.Changes{Sets: chunk}); err != nil {
 			return err
 		}
@@ -196,7 +196,7 @@ func (m *Mover) move(l *index.Log, segs *segment.Log, id uint32, to *disks.Disk)
 	if err := m.copy(c, func() bool { return l.Placement.Leaves(id) }); err != nil {
 		return errors.Join(err, end(nil))
 	}
-	defer m.PauseTender()()
+	defer m.PauseReclaimer()()
 	l.Editor.Lock()
 	defer l.Editor.Unlock()
 	return end(c)

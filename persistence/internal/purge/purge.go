@@ -280,7 +280,7 @@ func (p *Purger) DeleteKeys(prefix, from []byte, wanted func(k []byte) bool) err
 		var keys []byte // those of w, one behind the other
 		garbage := 0
 		err := p.KV.Scan(prefix, from, func(k, v []byte) error {
-			if !wanted(k) || len(w.Deletes) == layout.TendKeys {
+			if !wanted(k) || len(w.Deletes) == layout.MaintenanceKeys {
 				return badgerdb.ErrStop
 			}
 			garbage += badgerdb.GarbageOf(k, v)

@@ -3,25 +3,25 @@ package recovery
 import (
 	"fmt"
 
+	"github.com/sluicehq/sluice/persistence/internal/durability"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
-	"github.com/sluicehq/sluice/persistence/internal/witness"
 	"github.com/sluicehq/sluice/persistence/internal/writes"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// Under a lazy policy the operating system holds what was acknowledged until
+// Under an interval policy the operating system holds what was acknowledged until
 // it is synced. That outlives the process, not the machine: after the machine
 // has stopped, a store that was not closed goes on and says what it may have
 // lost.
 
-// DoubtSkip is more than any log takes while the witness is being written.
+// DoubtSkip is more than any log takes while the durability checkpoint is being written.
 const DoubtSkip = 1 << 24
 
-// LazyDoubt says what l may have lost behind end.
-func LazyDoubt(l *index.Log, end record.Offset, w witness.Testimony) health.Doubt {
+// IntervalDoubt says what l may have lost behind end.
+func IntervalDoubt(l *index.Log, end record.Offset, w durability.Checkpoint) health.Doubt {
 	d := health.Doubt{Log: l.Name, First: end, Next: max(end, w.EndOf(l.GID))}
 	if d.First < d.Next {
 		d.What = fmt.Sprintf("acknowledged under flush policy %s but not fsynced when the machine stopped; records of the next 100 ms may be lost too", l.Policy())
@@ -31,11 +31,11 @@ func LazyDoubt(l *index.Log, end record.Offset, w witness.Testimony) health.Doub
 	return d
 }
 
-// SkipDoubtful lets lazy logs go on behind every offset that may have been
+// SkipDoubtful lets interval logs go on behind every offset that may have been
 // acknowledged before the machine stopped: a cursor, a sequence or a sink may
 // know offsets that the log has lost, and would take new records for old.
 // It returns the ranges that may be lost. Replay must have run.
-func SkipDoubtful(logs []*index.Log, w witness.Testimony) (doubts []health.Doubt, err error) {
+func SkipDoubtful(logs []*index.Log, w durability.Checkpoint) (doubts []health.Doubt, err error) {
 	var settled []*index.Log
 	for _, l := range logs {
 		if lost, err := lostUnsynced(l, w); err != nil {
@@ -46,7 +46,7 @@ func SkipDoubtful(logs []*index.Log, w witness.Testimony) (doubts []health.Doubt
 		if l.Placement != nil {
 			settled = append(settled, l)
 		}
-		d := LazyDoubt(l, l.Next(), w)
+		d := IntervalDoubt(l, l.Next(), w)
 		several, err := l.Several()
 		if err != nil {
 			return nil, err
@@ -73,13 +73,13 @@ func SkipDoubtful(logs []*index.Log, w witness.Testimony) (doubts []health.Doubt
 }
 
 // BehindAll is an offset that was never handed out.
-func BehindAll(l *index.Log, w witness.Testimony) record.Offset {
+func BehindAll(l *index.Log, w durability.Checkpoint) record.Offset {
 	return max(l.Next(), record.Offset(w.High)) + DoubtSkip
 }
 
 // Skip gives the offsets [from, to) up for good, and notes why.
 func Skip(l *index.Log, from, to record.Offset, why string) error {
-	err := l.Queue.Apply(writes.Changes{Sets: []layout.KV{layout.VoidOf(l.GID, layout.Span{First: from, Next: to}, why)}})
+	err := l.Queue.Apply(writes.Changes{Sets: []layout.KV{layout.EncodeOffsetGap(l.GID, layout.Span{First: from, Next: to}, why)}})
 	if err == nil {
 		l.SetEnd(max(to, l.Next()))
 	}

@@ -7,17 +7,17 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicehq/sluice/persistence/internal/durability"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
-	"github.com/sluicehq/sluice/persistence/internal/witness"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // Examine looks for what is missing. After a clean stop the sums have said
 // that every file is what it was.
-func (ld *Loader) Examine(w witness.Testimony) error {
+func (ld *Loader) Examine(w durability.Checkpoint) error {
 	var doubts []health.Doubt
 	if _, interrupted, err := ld.KV.Get(keys.Repairing()); err != nil {
 		return err

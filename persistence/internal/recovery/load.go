@@ -10,15 +10,15 @@ import (
 
 	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
+	"github.com/sluicehq/sluice/persistence/internal/durability"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
+	"github.com/sluicehq/sluice/persistence/internal/reclaim"
+	"github.com/sluicehq/sluice/persistence/internal/segscan"
 	"github.com/sluicehq/sluice/persistence/internal/sharedlog"
 	"github.com/sluicehq/sluice/persistence/internal/space"
-	"github.com/sluicehq/sluice/persistence/internal/survey"
-	"github.com/sluicehq/sluice/persistence/internal/tender"
-	"github.com/sluicehq/sluice/persistence/internal/witness"
 	"github.com/sluicehq/sluice/persistence/internal/writes"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
@@ -44,7 +44,7 @@ type Loader struct {
 	Dir       *datadir.Dir
 	KV        *badgerdb.DB
 	Catalogue Catalogue
-	Tender    *tender.Tender
+	Reclaimer *reclaim.Reclaimer
 	Repairing bool
 	Starting  bool // the store is being opened, not checked
 }
@@ -74,7 +74,7 @@ func (ld *Loader) LoadLogs() error {
 	for _, f := range all {
 		ld.Catalogue.ReserveBelow(f.gid + 1)
 		if f.r.Deleted {
-			ld.Tender.Forget(f.gid)
+			ld.Reclaimer.Forget(f.gid)
 			continue
 		}
 		if err := ld.Catalogue.Attach(f.gid, f.r, ld.load); err != nil {
@@ -95,20 +95,20 @@ func (ld *Loader) strangers() error {
 	var p *datadir.Pass
 	for _, d := range dirs {
 		gid, err := strconv.ParseUint(d.Name(), 16, 32)
-		if err != nil || gid == sharedlog.GID || ld.Catalogue.Index(uint32(gid)) != nil || ld.Tender.Forgets(uint32(gid)) {
+		if err != nil || gid == sharedlog.GID || ld.Catalogue.Index(uint32(gid)) != nil || ld.Reclaimer.Forgets(uint32(gid)) {
 			continue
 		}
 		if p == nil {
 			p = ld.Dir.BeginPass("reading unregistered logs")
 		}
-		v, err := survey.One(ld.Dir, p, uint32(gid), 0)
+		v, err := segscan.One(ld.Dir, p, uint32(gid), 0)
 		if err != nil {
 			return err
 		}
 		if v.Next > 0 {
 			doubts = append(doubts, health.Doubt{Log: v.Name(), First: v.Start, Next: v.Next, What: "has segments, but is not registered in Badger"})
 		} else if !ld.Repairing { // a repair may find its batches in the shared segments
-			ld.Tender.Forget(uint32(gid))
+			ld.Reclaimer.Forget(uint32(gid))
 		}
 		ld.Catalogue.ReserveBelow(uint32(gid) + 1)
 	}
@@ -146,12 +146,12 @@ func (ld *Loader) load(l *index.Log) error {
 	} else if k != nil {
 		next = max(next, keys.OffsetOf(k)+1)
 	}
-	voids, err := l.Voids()
+	gaps, err := l.OffsetGaps()
 	if err != nil {
 		return err
 	}
-	if n := len(voids); n > 0 {
-		next = max(next, voids[n-1].Next)
+	if n := len(gaps); n > 0 {
+		next = max(next, gaps[n-1].Next)
 	}
 	l.SetStart(start)
 	l.SetEnd(next)
@@ -174,13 +174,13 @@ func (ld *Loader) load(l *index.Log) error {
 
 // TailsKnown reports whether Badger can say where a replay of the segments would begin. If not,
 // every frame would be taken for part of a tail, and be kept in memory.
-func (ld *Loader) TailsKnown(sequence uint64, w witness.Testimony) bool {
+func (ld *Loader) TailsKnown(sequence uint64, w durability.Checkpoint) bool {
 	_, interrupted, _ := ld.KV.Get(keys.Repairing()) // Examine reports the error
 	return !interrupted && sequence > 0 && sequence >= w.Sequence
 }
 
 // PrepareBadger makes sure that Badger may be opened here.
-func PrepareBadger(dd *datadir.Dir, gate *space.Gate, old bool, w witness.Testimony) error {
+func PrepareBadger(dd *datadir.Dir, gate *space.Gate, old bool, w durability.Checkpoint) error {
 	if err := badgerdb.RemoveEmpty(dd.BadgerDir()); err != nil {
 		return err
 	}
@@ -317,6 +317,6 @@ func SkipUnsynced(l *index.Log, complete bool, high record.Offset) error {
 	if complete {
 		return l.Queue.Apply(writes.Changes{Deletes: [][]byte{keys.Unsynced(l.GID)}})
 	}
-	_, err := SkipDoubtful([]*index.Log{l}, witness.Testimony{Clean: true, High: int64(high)})
+	_, err := SkipDoubtful([]*index.Log{l}, durability.Checkpoint{Clean: true, High: int64(high)})
 	return err
 }

@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/sluicehq/sluice/persistence/internal/durability"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
-	"github.com/sluicehq/sluice/persistence/internal/witness"
 	"github.com/sluicehq/sluice/persistence/internal/writes"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -52,14 +52,14 @@ func offlineTail(l *index.Log, shared []segment.Frame) (*Tail, error) {
 
 // lostUnsynced reports whether l may have lost what it acknowledged before an fsync. For an offline log
 // that is noted, and reported when it is back.
-func lostUnsynced(l *index.Log, w witness.Testimony) (bool, error) {
+func lostUnsynced(l *index.Log, w durability.Checkpoint) (bool, error) {
 	if l.Placement.Failure() != nil {
-		if w.Clean || w.Flushed || !l.Policy().Lazy() {
+		if w.Clean || w.Flushed || !l.Policy().IsInterval() {
 			return false, nil
 		}
 		return false, l.Queue.Apply(writes.Set(keys.Unsynced(l.GID), []byte{1}))
 	}
-	lost := witness.MachineStopped(l.Dir, w) && l.Policy().Lazy()
+	lost := durability.MachineStopped(l.Dir, w) && l.Policy().IsInterval()
 	if lost || l.Placement == nil {
 		return lost, nil
 	}
@@ -69,7 +69,7 @@ func lostUnsynced(l *index.Log, w witness.Testimony) (bool, error) {
 
 // forgetUnsynced deletes the notes of lostUnsynced, once what was done about them is durable.
 func forgetUnsynced(logs []*index.Log) error {
-	for chunk := range slices.Chunk(logs, layout.TendKeys) {
+	for chunk := range slices.Chunk(logs, layout.MaintenanceKeys) {
 		var notes writes.Changes
 		for _, l := range chunk {
 			notes.Deletes = append(notes.Deletes, keys.Unsynced(l.GID))

@@ -9,12 +9,12 @@ import (
 	"sync/atomic"
 
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/persistence/internal/durability"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
 	"github.com/sluicehq/sluice/persistence/internal/logindex"
 	"github.com/sluicehq/sluice/persistence/internal/sharedlog"
-	"github.com/sluicehq/sluice/persistence/internal/witness"
 	"github.com/sluicehq/sluice/persistence/internal/writes"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
@@ -53,7 +53,7 @@ func (t *Tail) takeShared(shared []segment.Frame) []segment.Frame {
 // a new segment first, since what was never synced may vanish after it was
 // read, and so that what is not taken can never come back.
 // commit makes the frames known to Badger.
-func Replay(ld *Loader, q writes.Queue, w witness.Testimony, commit func([]*Tail) error) error {
+func Replay(ld *Loader, q writes.Queue, w durability.Checkpoint, commit func([]*Tail) error) error {
 	shared, err := ld.SharedTail(w)
 	if err != nil {
 		return err
@@ -84,7 +84,7 @@ func Replay(ld *Loader, q writes.Queue, w witness.Testimony, commit func([]*Tail
 }
 
 // SharedTail reads the shared frames that Badger may not know. With damage it returns none.
-func (ld *Loader) SharedTail(w witness.Testimony) (*sharedlog.Tail, error) {
+func (ld *Loader) SharedTail(w durability.Checkpoint) (*sharedlog.Tail, error) {
 	pos, err := ld.KV.Position(sharedlog.GID)
 	if err == nil {
 		var t *sharedlog.Tail

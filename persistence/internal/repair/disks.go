@@ -10,11 +10,11 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/check"
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
 	"github.com/sluicehq/sluice/persistence/internal/disks"
+	"github.com/sluicehq/sluice/persistence/internal/durability"
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
 	"github.com/sluicehq/sluice/persistence/internal/logindex"
-	"github.com/sluicehq/sluice/persistence/internal/witness"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
@@ -43,7 +43,7 @@ func lostDisks(found check.Report, named []string) (lost []string, err error) {
 
 // LoadDisks finds the data disks; for a repair, also past damage.
 func (r *Repair) LoadDisks(dd *datadir.Dir, exists bool) (err error) {
-	sequence := witness.LastSequence(dd.Path)
+	sequence := durability.LastSequence(dd.Path)
 	if r == nil {
 		return dd.Disks.Load(exists, sequence)
 	}
@@ -67,8 +67,8 @@ func (r *Repair) SequenceOfDisks() uint64 {
 	return r.disks.Sequence
 }
 
-// MendDisks runs once Badger is open, and before the logs are.
-func (r *Repair) MendDisks() error {
+// RepairDisks runs once Badger is open, and before the logs are.
+func (r *Repair) RepairDisks() error {
 	if r == nil {
 		return nil
 	}
@@ -78,7 +78,7 @@ func (r *Repair) MendDisks() error {
 			r.onLostDisk[link.GID] = true
 		}
 	}
-	return r.disks.Mend(r.lost, r.segmentName)
+	return r.disks.Repair(r.lost, r.segmentName)
 }
 
 // segmentName returns where the link to a segment belongs; "" if its log is gone, or its generation unknown.
@@ -116,7 +116,7 @@ func (r *Repair) mayBeLive(gid uint32, folder string) bool {
 
 // inOtherGeneration reports whether a segment has its name in a generation that waits to be deleted.
 func inOtherGeneration(folder string, current, id uint32) bool {
-	numbers, _ := datadir.GenerationsIn(folder) // the survey reports the error
+	numbers, _ := datadir.GenerationsIn(folder) // the scan reports the error
 	return slices.ContainsFunc(numbers, func(number uint32) bool {
 		_, err := os.Lstat(segment.Path(datadir.GenerationFolder(folder, number), id))
 		return number != current && err == nil

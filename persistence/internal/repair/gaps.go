@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/internal/encoding/binread"
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
+	"github.com/sluicehq/sluice/persistence/internal/durability"
 	"github.com/sluicehq/sluice/persistence/internal/extsort"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/index"
@@ -15,9 +16,8 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/layout"
 	"github.com/sluicehq/sluice/persistence/internal/logindex"
 	"github.com/sluicehq/sluice/persistence/internal/recovery"
+	"github.com/sluicehq/sluice/persistence/internal/segscan"
 	"github.com/sluicehq/sluice/persistence/internal/sharedlog"
-	"github.com/sluicehq/sluice/persistence/internal/survey"
-	"github.com/sluicehq/sluice/persistence/internal/witness"
 	"github.com/sluicehq/sluice/persistence/internal/writes"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
@@ -27,7 +27,7 @@ import (
 // ranges, not with its batches.
 type logRepair struct {
 	log     *index.Log
-	survey  *survey.Log
+	scan    *segscan.Log
 	several bool   // it has other replicas
 	lastOwn uint32 // the highest of its own segments that the index names
 	// gaps are the offsets that the index lacks, ascending. The last is all that follows the index.
@@ -46,8 +46,8 @@ func (m *logRepair) gapIn(s layout.Span) (i int, ok bool) {
 
 // search offers the batches in the log's folders.
 func (m *logRepair) search(p *datadir.Pass, c *candidates) error {
-	wanted := func(file survey.File) bool { _, ok := m.gapIn(file.Offsets); return ok }
-	return m.survey.EachBatch(p, wanted, func(f *segment.Frame) error { return m.offer(f, c) })
+	wanted := func(file segscan.File) bool { _, ok := m.gapIn(file.Offsets); return ok }
+	return m.scan.EachBatch(p, wanted, func(f *segment.Frame) error { return m.offer(f, c) })
 }
 
 // offer makes f a candidate for the gap in which it ends, unless a compaction has replaced it.
@@ -118,7 +118,7 @@ func (c *candidates) take(gap int, fn func(layout.Entry) error) error {
 
 // searchShared offers every readable batch of the shared segments to its log. It returns a position
 // beyond them all and beyond what w has heard of.
-func (r *Repair) searchShared(p *datadir.Pass, logs []*logRepair, c *candidates, w witness.Testimony) (segment.Position, error) {
+func (r *Repair) searchShared(p *datadir.Pass, logs []*logRepair, c *candidates, w durability.Checkpoint) (segment.Position, error) {
 	byGID, segs := map[uint32]*logRepair{}, r.Dir.Shared.Segments
 	for _, m := range logs {
 		byGID[m.log.GID] = m
@@ -129,9 +129,9 @@ func (r *Repair) searchShared(p *datadir.Pass, logs []*logRepair, c *candidates,
 		if info.ID >= end.Segment {
 			end.Segment, end.Offset = info.ID, info.Bytes
 		}
-		err := survey.EachFrameOf(r.Dir.Cipher, p, segs.Folder(), info.ID, func(f *segment.Frame) error {
+		err := segscan.EachFrameOf(r.Dir.Cipher, p, segs.Folder(), info.ID, func(f *segment.Frame) error {
 			batch, ok := sharedlog.Batch(f)
-			if m := byGID[batch.GID]; ok && m != nil && m.survey.TakeCopy(&batch) {
+			if m := byGID[batch.GID]; ok && m != nil && m.scan.TakeCopy(&batch) {
 				return m.offer(&batch, c)
 			}
 			return nil
@@ -149,7 +149,7 @@ func (r *Repair) findGaps(m *logRepair, p *datadir.Pass) (err error) {
 	if err := r.Queue.Apply(writes.Changes{Deletes: [][]byte{keys.Cursor(l.GID)}}); err != nil {
 		return err
 	}
-	if err := r.adoptGeneration(l, m.survey); err != nil {
+	if err := r.adoptGeneration(l, m.scan); err != nil {
 		return err
 	}
 	if m.several, err = l.Several(); err != nil {
@@ -233,16 +233,16 @@ func (r *Repair) dropBad(l *index.Log, p *datadir.Pass, keep bool, stays func(la
 	return index.finish()
 }
 
-// mendIndex takes in frames that have no entry, and gives up what is still missing.
-func (r *Repair) mendIndex(m *logRepair, p *datadir.Pass, c *candidates, w witness.Testimony) error {
+// repairIndex takes in frames that have no entry, and gives up what is still missing.
+func (r *Repair) repairIndex(m *logRepair, p *datadir.Pass, c *candidates, w durability.Checkpoint) error {
 	l := m.log
-	end := max(l.Next(), m.survey.Next, m.gaps[len(m.gaps)-1].First)
+	end := max(l.Next(), m.scan.Next, m.gaps[len(m.gaps)-1].First)
 	lost, err := m.fillGaps(p, c, end)
 	if err != nil {
 		return err
 	}
 	m.lostBatches = len(lost) > 0
-	known, err := l.Voids()
+	known, err := l.OffsetGaps()
 	if err != nil {
 		return err
 	}
@@ -250,8 +250,8 @@ func (r *Repair) mendIndex(m *logRepair, p *datadir.Pass, c *candidates, w witne
 		r.doubts = append(r.doubts, health.Doubt{Log: l.Name, First: end, Next: end, What: "what only the newer main directory had is permanently lost"})
 	} else if r.behind && end < high {
 		r.doubts = append(r.doubts, health.Doubt{Log: l.Name, First: end, Next: high, What: "permanently lost, if they were assigned"})
-	} else if l.Policy().Lazy() && witness.MachineStopped(r.Dir, w) {
-		r.doubts = append(r.doubts, recovery.LazyDoubt(l, end, w))
+	} else if l.Policy().IsInterval() && durability.MachineStopped(r.Dir, w) {
+		r.doubts = append(r.doubts, recovery.IntervalDoubt(l, end, w))
 	}
 	if r.behind && !r.disks.MainIsOlder {
 		r.doubts = append(r.doubts, w.Unrecorded(l.Name, end)...)
@@ -261,7 +261,7 @@ func (r *Repair) mendIndex(m *logRepair, p *datadir.Pass, c *candidates, w witne
 			continue
 		}
 		r.doubts = append(r.doubts, health.Doubt{Log: l.Name, First: gap.First, Next: gap.Next, What: "permanently lost"})
-		sets := []layout.KV{layout.VoidOf(l.GID, gap, layout.LostInRepair)}
+		sets := []layout.KV{layout.EncodeOffsetGap(l.GID, gap, layout.LostInRepair)}
 		if l.IsRaft() && !m.several {
 			sets = append(sets, uncheckedMark(l))
 		}

@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
+	"github.com/sluicehq/sluice/persistence/internal/durability"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
-	"github.com/sluicehq/sluice/persistence/internal/survey"
-	"github.com/sluicehq/sluice/persistence/internal/witness"
+	"github.com/sluicehq/sluice/persistence/internal/segscan"
 )
 
 // A partition with small batches may have no segment of its own. Without Badger only its name is
@@ -23,7 +23,7 @@ const metadataLog = "topic/00000000000000000000000000000001/0"
 func notedNames(dd *datadir.Dir) map[uint32]string {
 	// The check has reported damage to these two files.
 	atLastStop, _ := dd.LastEnds()
-	since, _ := witness.NewNames(dd)
+	since, _ := durability.NewNames(dd)
 	names := map[uint32]string{}
 	for _, e := range slices.Concat(atLastStop, since) {
 		names[e.GID] = e.Name
@@ -45,19 +45,19 @@ func (r *Repair) lostPartitions() map[uint32]string {
 		delete(newest, l.Name)
 	}
 	maps.DeleteFunc(names, func(gid uint32, name string) bool {
-		return newest[name] != gid || !strings.HasPrefix(name, "topic/") || name == metadataLog || r.Tender.Forgets(gid)
+		return newest[name] != gid || !strings.HasPrefix(name, "topic/") || name == metadataLog || r.Reclaimer.Forgets(gid)
 	})
 	return names
 }
 
-// withNamed makes up a survey for each of the named logs that has no state frame.
-func withNamed(all []*survey.Log, names map[uint32]string) []*survey.Log {
-	byGID, known := map[uint32]*survey.Log{}, map[string]bool{}
+// withNamed makes up a scan for each of the named logs that has no state frame.
+func withNamed(all []*segscan.Log, names map[uint32]string) []*segscan.Log {
+	byGID, known := map[uint32]*segscan.Log{}, map[string]bool{}
 	for _, v := range all {
 		byGID[v.GID], known[v.Reg.Name] = v, true
 	}
 	for gid, name := range names {
-		v := cmp.Or(byGID[gid], &survey.Log{GID: gid})
+		v := cmp.Or(byGID[gid], &segscan.Log{GID: gid})
 		if v.Known || known[name] {
 			continue
 		}
@@ -65,5 +65,5 @@ func withNamed(all []*survey.Log, names map[uint32]string) []*survey.Log {
 		v.Reg = layout.Registration{Name: name, Flush: layout.Always, State: [][]byte{keys.Log(gid, keys.Mark)}}
 		v.Known, v.LastEntry.Term, byGID[gid] = true, max(v.LastEntry.Term, 1), v
 	}
-	return slices.SortedFunc(maps.Values(byGID), func(a, b *survey.Log) int { return cmp.Compare(a.GID, b.GID) })
+	return slices.SortedFunc(maps.Values(byGID), func(a, b *segscan.Log) int { return cmp.Compare(a.GID, b.GID) })
 }

@@ -132,7 +132,7 @@ func (x *reindexer) set(kv layout.KV) error {
 }
 
 func (x *reindexer) commitIfFull() error {
-	if x.size < layout.RewriteBytes && len(x.w.Sets)+len(x.w.Deletes) < layout.TendKeys {
+	if x.size < layout.RewriteBytes && len(x.w.Sets)+len(x.w.Deletes) < layout.MaintenanceKeys {
 		return nil
 	}
 	return x.commit()

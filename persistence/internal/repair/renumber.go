@@ -5,20 +5,20 @@ import (
 	"math"
 
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
+	"github.com/sluicehq/sluice/persistence/internal/durability"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
 	"github.com/sluicehq/sluice/persistence/internal/recovery"
-	"github.com/sluicehq/sluice/persistence/internal/survey"
+	"github.com/sluicehq/sluice/persistence/internal/segscan"
 	"github.com/sluicehq/sluice/persistence/internal/txnmarker"
-	"github.com/sluicehq/sluice/persistence/internal/witness"
 	"github.com/sluicehq/sluice/persistence/internal/writes"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// mendOnlyReplica keeps all that is left of a raft log without other members.
-func (r *Repair) mendOnlyReplica(m *logRepair, p *datadir.Pass, w witness.Testimony) error {
+// repairOnlyReplica keeps all that is left of a raft log without other members.
+func (r *Repair) repairOnlyReplica(m *logRepair, p *datadir.Pass, w durability.Checkpoint) error {
 	l, end := m.log, m.log.Next()
 	state, err := readSnapshot(l)
 	if err != nil {
@@ -36,7 +36,7 @@ func (r *Repair) mendOnlyReplica(m *logRepair, p *datadir.Pass, w witness.Testim
 	if err != nil {
 		return err
 	}
-	if err := mendEntries(l, m.survey, p, head, aborts); err != nil {
+	if err := repairEntries(l, m.scan, p, head, aborts); err != nil {
 		return err
 	}
 	if err := r.Queue.Apply(writes.Changes{Deletes: [][]byte{pendingAbortsKey(l.GID)}}); err != nil {
@@ -52,9 +52,9 @@ func (r *Repair) mendOnlyReplica(m *logRepair, p *datadir.Pass, w witness.Testim
 	return recordLoss(l, 0)
 }
 
-// mendEntries lets a raft log go on behind every entry that may have been. Raft begins
-// anew there with all that is left, so that members which come later get it as well.
-func mendEntries(l *index.Log, v *survey.Log, p *datadir.Pass, head []byte, aborts []abort) error {
+// repairEntries lets a raft log go on behind every entry that may have been. Raft starts
+// over there with all that is left, so that members which come later get it as well.
+func repairEntries(l *index.Log, v *segscan.Log, p *datadir.Pass, head []byte, aborts []abort) error {
 	if err := recovery.LoadLast(l); err != nil {
 		l.SetLast(layout.EntryID{Term: l.LastEntry().Term})
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/check"
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
 	"github.com/sluicehq/sluice/persistence/internal/disks"
+	"github.com/sluicehq/sluice/persistence/internal/durability"
 	"github.com/sluicehq/sluice/persistence/internal/extsort"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/index"
@@ -20,8 +21,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/layout"
 	"github.com/sluicehq/sluice/persistence/internal/purge"
 	"github.com/sluicehq/sluice/persistence/internal/recovery"
-	"github.com/sluicehq/sluice/persistence/internal/survey"
-	"github.com/sluicehq/sluice/persistence/internal/witness"
+	"github.com/sluicehq/sluice/persistence/internal/segscan"
 	"github.com/sluicehq/sluice/persistence/internal/writes"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -42,7 +42,7 @@ type Repair struct {
 	Env
 
 	doubts []health.Doubt
-	fresh  bool   // Badger begins anew
+	fresh  bool   // Badger is recreated
 	behind bool   // Badger may lack transactions at the end
 	kept   string // the one that was there
 
@@ -58,7 +58,7 @@ func Run(env Env, found check.Report, open func(*Repair) error) (check.Report, e
 		return found, err
 	}
 	r := &Repair{Env: env, lost: lost, doubts: found.Doubts}
-	r.Dir.SurveyLogs = nil // the check has listed them
+	r.Dir.ScanLogs = nil // the check has listed them
 	if check.AsideIsWhole(found) {
 		if err := r.putBack(); err != nil {
 			return found, err
@@ -135,9 +135,9 @@ func (r *Repair) ReplaceBadger() error {
 	return segment.SyncDir(r.Dir.Faults, r.Dir.Path)
 }
 
-// Mend makes every log whole: the union of what Badger and the segments hold.
+// Run makes every log whole: the union of what Badger and the segments hold.
 // sequence is the last transaction that Badger had.
-func (r *Repair) Mend(sequence uint64, w witness.Testimony) error {
+func (r *Repair) Run(sequence uint64, w durability.Checkpoint) error {
 	r.behind = r.behind || sequence < w.Sequence
 	if r.TailsKnown(sequence, w) {
 		if _, err := r.SharedTail(w); err != nil {
@@ -148,15 +148,15 @@ func (r *Repair) Mend(sequence uint64, w witness.Testimony) error {
 	if err != nil {
 		return err
 	}
-	surveys, err := r.recoverLogs(stateRestored)
+	scans, err := r.recoverLogs(stateRestored)
 	if err != nil {
 		return err
 	}
 	var logs []*logRepair
 	for _, l := range r.Catalogue.Indexes() {
-		logs = append(logs, &logRepair{log: l, survey: cmp.Or(surveys[l.GID], &survey.Log{GID: l.GID})})
+		logs = append(logs, &logRepair{log: l, scan: cmp.Or(scans[l.GID], &segscan.Log{GID: l.GID})})
 	}
-	if err := r.mendLogs(logs, w); err != nil {
+	if err := r.repairLogs(logs, w); err != nil {
 		return err
 	}
 	if err := r.restartSequence(); err != nil {
@@ -182,24 +182,24 @@ func (r *Repair) begin() (stateRestored bool, err error) {
 	return slices.Equal(stage, []byte{1}), r.Queue.Apply(writes.Changes{Sets: marks})
 }
 
-// recoverLogs surveys the segments, and gives Badger the state and the logs that it lacks.
-func (r *Repair) recoverLogs(stateRestored bool) (map[uint32]*survey.Log, error) {
+// recoverLogs scans the segments, and gives Badger the state and the logs that it lacks.
+func (r *Repair) recoverLogs(stateRestored bool) (map[uint32]*segscan.Log, error) {
 	generations := map[uint32]uint32{}
 	for _, l := range r.Catalogue.Indexes() {
 		if g := l.Generation(); g != nil {
 			generations[l.GID] = g.Number
 		}
 	}
-	all, err := survey.All(r.Dir, generations)
+	all, err := segscan.All(r.Dir, generations)
 	if err != nil {
 		return nil, err
 	}
 	named := r.lostPartitions()
 	all = withNamed(all, named)
-	surveys, unregistered := map[uint32]*survey.Log{}, map[uint32]bool{}
+	scans, unregistered := map[uint32]*segscan.Log{}, map[uint32]bool{}
 	for _, v := range all {
-		surveys[v.GID] = v
-		unregistered[v.GID] = r.Catalogue.Index(v.GID) == nil && v.Known && !r.Tender.Forgets(v.GID) && (v.Next > 0 || named[v.GID] != "")
+		scans[v.GID] = v
+		unregistered[v.GID] = r.Catalogue.Index(v.GID) == nil && v.Known && !r.Reclaimer.Forgets(v.GID) && (v.Next > 0 || named[v.GID] != "")
 		r.Catalogue.ReserveBelow(v.GID + 1)
 		r.ResumeAfter(v.Last.Write)
 	}
@@ -216,11 +216,11 @@ func (r *Repair) recoverLogs(stateRestored bool) (map[uint32]*survey.Log, error)
 			return nil, fmt.Errorf("log %s: %w", v.Reg.Name, err)
 		}
 	}
-	return surveys, nil
+	return scans, nil
 }
 
-// mendLogs finds the gaps of all logs before it fills any, so that shared segments are read once.
-func (r *Repair) mendLogs(logs []*logRepair, w witness.Testimony) error {
+// repairLogs finds the gaps of all logs before it fills any, so that shared segments are read once.
+func (r *Repair) repairLogs(logs []*logRepair, w durability.Checkpoint) error {
 	c := &candidates{Sorter: extsort.New(r.Dir.Path)}
 	defer c.Close()
 	each := func(p *datadir.Pass, step func(*logRepair, *datadir.Pass) error) error {
@@ -245,7 +245,7 @@ func (r *Repair) mendLogs(logs []*logRepair, w witness.Testimony) error {
 	if err != nil {
 		return err
 	}
-	if err := each(r.Dir.BeginPass("indexing"), func(m *logRepair, p *datadir.Pass) error { return r.mendIndex(m, p, c, w) }); err != nil {
+	if err := each(r.Dir.BeginPass("indexing"), func(m *logRepair, p *datadir.Pass) error { return r.repairIndex(m, p, c, w) }); err != nil {
 		return err
 	}
 	if err := each(r.Dir.BeginPass("finishing the logs"), func(m *logRepair, p *datadir.Pass) error { return r.finishLog(m, p, w) }); err != nil {
@@ -258,7 +258,7 @@ func (r *Repair) mendLogs(logs []*logRepair, w witness.Testimony) error {
 }
 
 // readopt takes a log that Badger does not know back, with its state.
-func (r *Repair) readopt(v *survey.Log, partition bool) error {
+func (r *Repair) readopt(v *segscan.Log, partition bool) error {
 	err := r.Catalogue.Attach(v.GID, v.Reg, func(l *index.Log) error {
 		l.SetStart(v.Start)
 		l.SetEnd(v.Next)
@@ -284,9 +284,9 @@ func (r *Repair) readopt(v *survey.Log, partition bool) error {
 // restoreState sets what the segments know of the state of the logs: all of it for
 // those that Badger has lost, else what frames behind the last transaction set.
 // Without its membership, a replica would be repaired as if it were the only one.
-func (r *Repair) restoreState(all []*survey.Log, readopted map[uint32]bool) error {
+func (r *Repair) restoreState(all []*segscan.Log, readopted map[uint32]bool) error {
 	p := r.Dir.BeginPass("restoring state")
-	state := survey.NewState()
+	state := segscan.NewState()
 	for _, v := range all {
 		var pos segment.Position
 		if r.fresh || readopted[v.GID] {
@@ -319,13 +319,13 @@ func (r *Repair) restoreState(all []*survey.Log, readopted map[uint32]bool) erro
 }
 
 // finishLog has a log continue behind all that it may have held, in a new segment.
-func (r *Repair) finishLog(m *logRepair, p *datadir.Pass, w witness.Testimony) (err error) {
-	l, v, end := m.log, m.survey, m.log.Next()
+func (r *Repair) finishLog(m *logRepair, p *datadir.Pass, w durability.Checkpoint) (err error) {
+	l, v, end := m.log, m.scan, m.log.Next()
 	switch {
 	case m.several:
-		err = r.mendSeveral(l)
+		err = r.repairReplicated(l)
 	case l.IsRaft():
-		err = r.mendOnlyReplica(m, p, w)
+		err = r.repairOnlyReplica(m, p, w)
 	default:
 		err = recovery.Skip(l, end, recovery.BehindAll(l, w), layout.SkippedByRepair)
 	}
@@ -362,7 +362,7 @@ func (r *Repair) restartSequence() error {
 // adoptGeneration makes sure that of l a generation counts whose segments are
 // there: if Badger does not know of one, the one that v has found. What lies in
 // other segments below its end does not count any more, and may go any time.
-func (r *Repair) adoptGeneration(l *index.Log, v *survey.Log) error {
+func (r *Repair) adoptGeneration(l *index.Log, v *segscan.Log) error {
 	g := l.Generation()
 	if g == nil && v.Generation != 0 {
 		g = &index.Generation{Number: v.Generation, To: v.GenerationEnd}

@@ -13,9 +13,9 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// mendSeveral lets the log of a group of several end before its first gap: what
+// repairReplicated lets the log of a group of several end before its first gap: what
 // is behind it comes from the others again. It is marked.
-func (r *Repair) mendSeveral(l *index.Log) error {
+func (r *Repair) repairReplicated(l *index.Log) error {
 	last, end, err := whole(l)
 	if err != nil {
 		return err
@@ -34,7 +34,7 @@ func (r *Repair) mendSeveral(l *index.Log) error {
 			return err
 		}
 	}
-	for _, from := range [][]byte{keys.Entry(l.GID, next), keys.AppendRecordless(nil, l.GID, last.Index+1), keys.Void(l.GID, next)} {
+	for _, from := range [][]byte{keys.Entry(l.GID, next), keys.AppendRecordless(nil, l.GID, last.Index+1), keys.OffsetGap(l.GID, next)} {
 		if err := r.Purger.DeleteKeys(from[:6:6], from, func([]byte) bool { return true }); err != nil {
 			return err
 		}

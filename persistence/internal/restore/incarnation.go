@@ -80,7 +80,7 @@ func (n incarnation) start(logs []*index.Log, q writes.Queue) error {
 		case raft && l.LastEntry().Index == 0: // the group has not begun
 		case gap > 0:
 			next := l.Next() + record.Offset(gap)
-			sets = append(sets, layout.VoidOf(l.GID, layout.Span{First: l.Next(), Next: next}, "skipped by a restore: they may have been assigned after the backup"))
+			sets = append(sets, layout.EncodeOffsetGap(l.GID, layout.Span{First: l.Next(), Next: next}, "skipped by a restore: they may have been assigned after the backup"))
 		}
 	}
 	return writes.SetAll(q, sets)

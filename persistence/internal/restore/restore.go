@@ -23,11 +23,11 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/compactguard"
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
 	"github.com/sluicehq/sluice/persistence/internal/disks"
+	"github.com/sluicehq/sluice/persistence/internal/durability"
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
 	"github.com/sluicehq/sluice/persistence/internal/space"
-	"github.com/sluicehq/sluice/persistence/internal/witness"
 	"github.com/sluicehq/sluice/persistence/internal/writes"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -38,7 +38,7 @@ const restoreReserve = 64 << 20
 
 // storeFiles match the names that a store creates in its directory while it is restored.
 var storeFiles = []string{"badger", "segments", "aside", "format", "format.new", datadir.FormatStateFile, datadir.FormatStateFile + ".*.new",
-	"id", "id.new", "witness", "sums", "sums.new", witness.NamesFile, space.BallastName, "lock",
+	"id", "id.new", "witness", "sums", "sums.new", durability.NamesFile, space.ReserveFileName, "lock",
 	"keys", "keys.new", "keys.copy", "keys.copy.new", movesFolder, disks.Folder, datadir.RestoredFile, datadir.RestoredFile + ".new"}
 
 // Env has the settings of persistence.RestoreOptions, and the way to open the result.
@@ -54,7 +54,7 @@ type Env struct {
 type Store struct {
 	Logs  []*index.Log
 	Queue writes.Queue
-	Roll  func() error            // see tender.Tender.RollRestored
+	Roll  func() error            // see reclaim.Reclaimer.RollRestored
 	Gaps  func() map[string]int64 // may be nil
 	Close func() error
 }
@@ -354,7 +354,7 @@ func (r *Restore) Finish() (offsetGap int64, err error) {
 	return next.offsetGap, errors.Join(durable.SyncDir(r.dir.Path), r.marker.Close())
 }
 
-// seal closes Badger and writes the store's small files. The witness records an unclean
+// seal closes Badger and writes the store's small files. The durability checkpoint records an unclean
 // stop, so that opening the store examines every entry.
 func (r *Restore) seal(next incarnation) error {
 	if err := r.checkSpace(0); err != nil {
@@ -374,7 +374,7 @@ func (r *Restore) seal(next incarnation) error {
 			return err
 		}
 	}
-	w := witness.Testimony{Sequence: next.sequence, High: r.info.High + next.offsetGap, NextGID: r.info.NextGID, Boot: r.dir.Boot}
+	w := durability.Checkpoint{Sequence: next.sequence, High: r.info.High + next.offsetGap, NextGID: r.info.NextGID, Boot: r.dir.Boot}
 	return errors.Join(
 		r.dir.WriteFormat(0), // the data may be of any format, so Open migrates it
 		r.dir.WriteID(r.info.ID),

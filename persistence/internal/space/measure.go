@@ -30,7 +30,7 @@ func (g *Gate) SimulateFull(full bool) {
 }
 
 // visible is how much of the volume's free bytes the store sees; g.mu is held. Half of the
-// reserve is too little to write a ballast file, and enough to keep one.
+// reserve is too little to write a reserve file, and enough to keep one.
 func (g *Gate) visible(free int64) int64 {
 	if g.simulateFull {
 		return min(free, g.min/2)

@@ -5,7 +5,7 @@ import "time"
 // Scratch is disk space that a compaction borrows, for its copy of a log or its spill file.
 // Records are not refused because of it:
 //
-//   - Up to half of the reserve, borrowed space counts as a part of the reserve, like the ballast.
+//   - Up to half of the reserve, borrowed space counts as a part of the reserve, like the reserve file.
 //   - Borrowers that together hold more are refused well before records would be. They must then
 //     delete their files, and call Release.
 //

@@ -56,7 +56,7 @@ type Gate struct {
 	Env
 
 	mu      sync.Mutex
-	ballast ballast
+	ballast reserveFile
 	scratch scratchBytes // of all borrowers
 
 	min     int64 // the reserve: free bytes below which records are refused
@@ -93,7 +93,7 @@ func (g *Gate) Init() error {
 	if g.min == 0 {
 		g.min = DefaultReserve(size)
 	}
-	g.ballast = findBallast(g.Dir)
+	g.ballast = findReserveFile(g.Dir)
 	return nil
 }
 
@@ -149,7 +149,7 @@ func (g *Gate) progressFloor() int64 { return min(g.needs+CriticalBudget, g.min/
 // admit refuses records of size bytes that would reach into the reserve. The
 // margin keeps Badger's own churn from opening and shutting the gate.
 func (g *Gate) admit(size int64) error {
-	g.keepBallast()
+	g.keepReserveFile()
 	was := g.shut
 	switch left := g.free - g.handed - size; {
 	case left < g.shutAt():
@@ -181,7 +181,7 @@ func (g *Gate) useReserve(p Priority, size int64) error {
 		floor = min(criticalFloor, progress)
 	}
 	if p != PriorityMaintenance && g.free-g.handed-size < progress {
-		if err := g.releaseBallast(); err != nil {
+		if err := g.releaseReserveFile(); err != nil {
 			return err
 		}
 	}
@@ -202,7 +202,7 @@ func (g *Gate) Ensure(need int64) error {
 	if err := g.read(); err != nil || g.free >= need {
 		return err
 	}
-	if err := g.releaseBallast(); err != nil || g.free >= need {
+	if err := g.releaseReserveFile(); err != nil || g.free >= need {
 		return err
 	}
 	return g.exhausted(need)

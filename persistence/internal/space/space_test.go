@@ -21,7 +21,7 @@ func gateOf(min int64) (g *Gate, free *int64) {
 			Pending: func() int64 { return 8 * mib },
 			Holds:   func() string { return HoldsNone },
 		},
-		ballast: ballast{failedAt: time.Now()}, // none is written
+		ballast: reserveFile{failedAt: time.Now()}, // none is written
 	}, free
 }
 

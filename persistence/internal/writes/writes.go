@@ -20,12 +20,12 @@ func Set(key, value []byte) Changes { return Changes{Sets: []layout.KV{{Key: key
 // Queue orders changes with the store's appends. All methods but Maintain wait for the committer,
 // and must not be called from its goroutine.
 type Queue interface {
-	// Apply returns when c is acknowledged. For the state of a lazy log that is before its commit.
+	// Apply returns when c is acknowledged. For the state of an interval log that is before its commit.
 	Apply(c Changes) error
 	// Maintain queues changes that depend on no write in flight, and for which no client waits. Unless
 	// it refuses them, it calls done after their commit; or with ErrStale, if stale is true by then.
 	Maintain(c Changes, stale func() bool, done func(error)) error
-	// FlushLazy returns when Badger has all that lazy logs have acknowledged.
+	// FlushLazy returns when Badger has all that interval logs have acknowledged.
 	FlushLazy() error
 	// FlushLazyOf is FlushLazy for the keys that begin with prefix, and the others of their log. It waits
 	// for no data disk on account of another log.
@@ -44,7 +44,7 @@ var ErrStale = errors.New("the log was truncated or compacted meanwhile")
 
 // SetAll stores sets in as many transactions as they need.
 func SetAll(q Queue, sets []layout.KV) error {
-	for part := range slices.Chunk(sets, layout.TendKeys) {
+	for part := range slices.Chunk(sets, layout.MaintenanceKeys) {
 		if err := q.Apply(Changes{Sets: part}); err != nil {
 			return err
 		}

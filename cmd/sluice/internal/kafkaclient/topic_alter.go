@@ -166,7 +166,7 @@ func ScalePartitions(cmd *cobra.Command, broker *BrokerFlags, form, topic string
 func RemarkNoEffect(w io.Writer, entityType string, set map[string]*string) {
 	table := map[string]configs.Table{"topics": configs.Topic, "brokers": configs.Broker, "groups": configs.Group}[entityType]
 	for _, name := range slices.Sorted(maps.Keys(set)) {
-		if remark := table.Remark(name); remark != "" {
+		if remark := table.Warning(name); remark != "" {
 			_, _ = fmt.Fprintln(w, "warning:", remark)
 		}
 	}

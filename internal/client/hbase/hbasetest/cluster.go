@@ -1,4 +1,4 @@
-// Package hbasetest is a stand-in for HBase and its ZooKeeper, on loopback, for fast tests.
+// Package hbasetest is a fake HBase with its ZooKeeper, on loopback, for fast tests.
 // It has one table. The tests in e2e run against the real HBase.
 package hbasetest
 

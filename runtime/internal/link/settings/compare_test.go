@@ -129,7 +129,7 @@ var notCompared = regexp.MustCompile("^(" + strings.Join([]string{
 func TestEveryBrokerConfigOfKafkaIsComparedOrConcernsNoClient(t *testing.T) {
 	for name := range kafkaDefaults(t) {
 		_, compared := rules[name]
-		if !compared && configs.Broker.Remark(name) == "" && !notCompared.MatchString(name) {
+		if !compared && configs.Broker.Warning(name) == "" && !notCompared.MatchString(name) {
 			t.Errorf("%s needs a rule, or a place in notCompared", name)
 		}
 	}

@@ -345,7 +345,7 @@ func addGroupConfigs(ctx context.Context, s *session.Session, items linkmeta.Ite
 			s.Note("group %s: config %s=%s is not copied: %s", group, name, values[name], err)
 		}
 		for name := range usable {
-			if warning := configs.Group.Remark(name); warning != "" {
+			if warning := configs.Group.Warning(name); warning != "" {
 				s.Note("group %s: config %s", group, warning)
 			}
 		}

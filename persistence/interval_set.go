@@ -10,9 +10,9 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/keys"
 )
 
-// lazySet holds the logs with interval fsync, so that a write finds those it touches without
+// intervalSet holds the logs with interval fsync, so that a write finds those it touches without
 // looking at all of them. writeQueue.mu guards it.
-type lazySet struct {
+type intervalSet struct {
 	all   []*Log
 	byGID map[uint32]*Log
 	// foreign have state outside their own keys. They are channels, and few.
@@ -20,7 +20,7 @@ type lazySet struct {
 }
 
 // add lists l, or notes that its state prefixes have changed.
-func (s *lazySet) add(l *Log) {
+func (s *intervalSet) add(l *Log) {
 	if s.byGID == nil {
 		s.byGID = map[uint32]*Log{}
 	}
@@ -33,7 +33,7 @@ func (s *lazySet) add(l *Log) {
 	}
 }
 
-func (s *lazySet) remove(l *Log) {
+func (s *intervalSet) remove(l *Log) {
 	if s.byGID[l.index.GID] == l {
 		is := func(o *Log) bool { return o == l }
 		delete(s.byGID, l.index.GID)
@@ -42,7 +42,7 @@ func (s *lazySet) remove(l *Log) {
 }
 
 // owners calls fn, perhaps more than once, for each log whose state w changes.
-func (s *lazySet) owners(w *Write, fn func(*Log)) {
+func (s *intervalSet) owners(w *Write, fn func(*Log)) {
 	var last *Log
 	look := func(key []byte) {
 		if len(key) < keys.LogPrefixBytes || key[0] != keys.SpaceLog {

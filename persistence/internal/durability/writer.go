@@ -1,5 +1,5 @@
-// Package witness keeps the durability checkpoint beside Badger, by which a start finds lost transactions.
-package witness
+// Package durability keeps a checkpoint beside Badger, by which a start finds lost transactions.
+package durability
 
 import (
 	"errors"
@@ -15,20 +15,20 @@ import (
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
-// OpWitness is the step that writes the testimony, for fault injection.
-const OpWitness = "witness.sync"
+// OpCheckpoint is the step that writes the checkpoint, for fault injection.
+const OpCheckpoint = "witness.sync"
 
-// Witness keeps the testimony up to date: two slots by turns, so that a torn
+// Writer keeps the checkpoint up to date: two slots by turns, so that a torn
 // write leaves the other. Sequence and High never fall, and it names no transaction before its fsync.
-type Witness struct {
+type Writer struct {
 	dir    *datadir.Dir
 	health *health.State
 	// progress returns how far the store is now: NextGID, Ends, Sequence and High.
-	progress func() Testimony
+	progress func() Checkpoint
 
 	f     *os.File // nil until Start
 	mu    sync.Mutex
-	now   Testimony
+	now   Checkpoint
 	names *names
 	// settled: the logs are as they will be; before, the ends are what the run
 	// before has left.
@@ -38,12 +38,12 @@ type Witness struct {
 	done    chan struct{}
 }
 
-func New(dir *datadir.Dir, h *health.State, progress func() Testimony) *Witness {
-	return &Witness{dir: dir, health: h, progress: progress, dirty: make(chan struct{}, 1), quit: make(chan struct{}), done: make(chan struct{})}
+func New(dir *datadir.Dir, h *health.State, progress func() Checkpoint) *Writer {
+	return &Writer{dir: dir, health: h, progress: progress, dirty: make(chan struct{}, 1), quit: make(chan struct{}), done: make(chan struct{})}
 }
 
 // Start takes over from the last run and says that the store is open.
-func (w *Witness) Start(from Testimony) error {
+func (w *Writer) Start(from Checkpoint) error {
 	f, err := os.OpenFile(filepath.Join(w.dir.Path, "witness"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return err
@@ -66,16 +66,16 @@ func (w *Witness) Start(from Testimony) error {
 	return nil
 }
 
-// Settle says that all doubt about earlier runs is dealt with.
-func (w *Witness) Settle() error {
+// Settle says that recovery has dealt with all that earlier runs may have lost.
+func (w *Writer) Settle() error {
 	w.mu.Lock()
 	w.now.Boot, w.now.Starting, w.now.Flushed, w.settled = w.dir.Boot, false, false, true
 	w.mu.Unlock()
 	return w.write(false)
 }
 
-// NoteFlushed sets Testimony.Flushed, before a Stop that is not clean.
-func (w *Witness) NoteFlushed() error {
+// NoteFlushed sets Checkpoint.Flushed, before a Stop that is not clean.
+func (w *Writer) NoteFlushed() error {
 	w.mu.Lock()
 	w.now.Flushed = true
 	w.mu.Unlock()
@@ -83,16 +83,16 @@ func (w *Witness) NoteFlushed() error {
 }
 
 // Name notes the name of a log without a segment.
-func (w *Witness) Name(gid uint32, name string) error {
+func (w *Writer) Name(gid uint32, name string) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.names.add(gid, name)
 }
 
-// Touch has the testimony written soon.
-func (w *Witness) Touch() { task.Notify(w.dirty) }
+// Touch has the checkpoint written soon.
+func (w *Writer) Touch() { task.Notify(w.dirty) }
 
-func (w *Witness) run() {
+func (w *Writer) run() {
 	defer close(w.done)
 	for {
 		select {
@@ -103,7 +103,7 @@ func (w *Witness) run() {
 		select {
 		case <-w.quit:
 			return
-		case <-time.After(witnessEvery):
+		case <-time.After(checkpointEvery):
 		}
 		if err := w.write(false); err != nil {
 			w.health.Fail(err)
@@ -112,8 +112,8 @@ func (w *Witness) run() {
 	}
 }
 
-// Stop ends the witness; a clean stop is its last word. It does nothing before Start.
-func (w *Witness) Stop(clean bool) error {
+// Stop ends the writer, after recording whether the stop is clean. It does nothing before Start.
+func (w *Writer) Stop(clean bool) error {
 	if w.f == nil {
 		return nil
 	}
@@ -130,9 +130,9 @@ func (w *Witness) Stop(clean bool) error {
 }
 
 // closeFiles ignores errors: what counts was fsynced.
-func (w *Witness) closeFiles() { _, _ = w.f.Close(), w.names.f.Close() }
+func (w *Writer) closeFiles() { _, _ = w.f.Close(), w.names.f.Close() }
 
-func (w *Witness) write(clean bool) error {
+func (w *Writer) write(clean bool) error {
 	defer w.health.Latency.End(w.health.Latency.Begin())
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -158,10 +158,10 @@ func (w *Witness) write(clean bool) error {
 		return fmt.Errorf("write the durability checkpoint: %w", err)
 	}
 	w.now.Manifest = manifest
-	if err := segment.Before(w.dir.Faults, OpWitness, w.f.Name()); err != nil {
+	if err := segment.Before(w.dir.Faults, OpCheckpoint, w.f.Name()); err != nil {
 		return fmt.Errorf("write the durability checkpoint: %w", err)
 	}
-	if _, err := w.f.WriteAt(w.now.Encode(), int64(w.now.generation%2)*witnessSlot); err != nil {
+	if _, err := w.f.WriteAt(w.now.Encode(), int64(w.now.generation%2)*checkpointSlot); err != nil {
 		return fmt.Errorf("write the durability checkpoint: %w", err)
 	}
 	if err := segment.Fdatasync(w.f); err != nil {

@@ -1,4 +1,4 @@
-package witness
+package durability
 
 import (
 	"encoding/binary"
@@ -17,9 +17,9 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// Testimony is what the witness says. It lies beside Badger, so that a Badger
-// that has silently lost its newest transactions is found out.
-type Testimony struct {
+// Checkpoint records how far the store had come. It lies beside Badger, in the file "witness",
+// so that a start detects a Badger that has silently lost its newest transactions.
+type Checkpoint struct {
 	generation uint64
 	Sequence   uint64 // of the last transaction
 	High       int64  // no offset above was handed out
@@ -33,7 +33,7 @@ type Testimony struct {
 	Flushed  bool
 	Boot     [16]byte
 	Manifest badgerdb.Manifest
-	Ends     []LogEnd // of logs with a lazy policy, as many as there is room for
+	Ends     []LogEnd // of logs with an interval policy, as many as there is room for
 }
 
 // LogEnd says that no offset of log gid from next on was handed out.
@@ -43,7 +43,7 @@ type LogEnd struct {
 }
 
 // EndOf is what is known of where log gid ended.
-func (w Testimony) EndOf(gid uint32) record.Offset {
+func (w Checkpoint) EndOf(gid uint32) record.Offset {
 	for _, e := range w.Ends {
 		if e.GID == gid {
 			return e.Next
@@ -55,14 +55,14 @@ func (w Testimony) EndOf(gid uint32) record.Offset {
 	return 0 // the log was made later
 }
 
-// Knows says whether the witness has heard of acknowledged records of log gid.
-func (w Testimony) Knows(gid uint32) bool {
+// Knows says whether w covers acknowledged records of log gid.
+func (w Checkpoint) Knows(gid uint32) bool {
 	return slices.ContainsFunc(w.Ends, func(e LogEnd) bool { return e.GID == gid && e.Next > 0 })
 }
 
 // Unrecorded is the doubt about offsets that w had not heard of before a crash, in a log that has
 // lost its tail from end on. Their number is unknown.
-func (w Testimony) Unrecorded(log string, end record.Offset) []health.Doubt {
+func (w Checkpoint) Unrecorded(log string, end record.Offset) []health.Doubt {
 	if w.Clean || w.Flushed {
 		return nil
 	}
@@ -71,22 +71,22 @@ func (w Testimony) Unrecorded(log string, end record.Offset) []health.Doubt {
 }
 
 // MachineStopped says that what was written and not synced is gone.
-func MachineStopped(dd *datadir.Dir, w Testimony) bool {
+func MachineStopped(dd *datadir.Dir, w Checkpoint) bool {
 	unknown := dd.Boot == [16]byte{}
 	return !w.Clean && !w.Flushed && (w.Boot != dd.Boot || unknown)
 }
 
 const (
-	witnessMagic = 0x534c5754 // "SLWT"
-	witnessHead  = 76
-	witnessSlot  = 4096 // each slot in a block of its own
-	EndsMax      = (witnessSlot - witnessHead - 4) / 12
-	// witnessEvery leaves half of the promised 100 ms for the sync.
-	witnessEvery = 50 * time.Millisecond
+	checkpointMagic = 0x534c5754 // "SLWT"
+	checkpointHead  = 76
+	checkpointSlot  = 4096 // each slot in a block of its own
+	EndsMax         = (checkpointSlot - checkpointHead - 4) / 12
+	// checkpointEvery leaves half of the promised 100 ms for the sync.
+	checkpointEvery = 50 * time.Millisecond
 )
 
-func (w Testimony) Encode() []byte {
-	b := binary.BigEndian.AppendUint32(nil, witnessMagic)
+func (w Checkpoint) Encode() []byte {
+	b := binary.BigEndian.AppendUint32(nil, checkpointMagic)
 	b = binary.BigEndian.AppendUint32(b, w.NextGID)
 	b = binary.BigEndian.AppendUint64(b, w.generation)
 	b = binary.BigEndian.AppendUint64(b, w.Sequence)
@@ -112,11 +112,11 @@ func btoi(b bool) int {
 	return 0
 }
 
-func decodeTestimony(b []byte) (w Testimony, ok bool) {
-	if len(b) < witnessHead || binary.BigEndian.Uint32(b) != witnessMagic {
+func decodeCheckpoint(b []byte) (w Checkpoint, ok bool) {
+	if len(b) < checkpointHead || binary.BigEndian.Uint32(b) != checkpointMagic {
 		return w, false
 	}
-	end := witnessHead + 12*int(binary.BigEndian.Uint16(b[witnessHead-2:]))
+	end := checkpointHead + 12*int(binary.BigEndian.Uint16(b[checkpointHead-2:]))
 	if len(b) < end+4 || !checksum.Valid(b[:end+4]) {
 		return w, false
 	}
@@ -128,34 +128,34 @@ func decodeTestimony(b []byte) (w Testimony, ok bool) {
 	w.Manifest = badgerdb.Manifest{Size: binary.BigEndian.Uint32(b[48:]), CRC: binary.BigEndian.Uint32(b[52:]), Inode: binary.BigEndian.Uint64(b[56:])}
 	w.Clean, w.Flushed, w.Starting = b[64] == 1, b[64] == 2, b[65] == 1
 	w.Shared = binary.BigEndian.Uint64(b[66:])
-	for at := witnessHead; at < end; at += 12 {
+	for at := checkpointHead; at < end; at += 12 {
 		w.Ends = append(w.Ends, LogEnd{binary.BigEndian.Uint32(b[at:]), record.Offset(binary.BigEndian.Uint64(b[at+4:]))})
 	}
 	return w, true
 }
 
-// errNoWitness says that there is no witness that can be read.
-var errNoWitness = errors.New("the durability checkpoint (file \"witness\") is missing or unreadable")
+// errNoCheckpoint says that there is no checkpoint that can be read.
+var errNoCheckpoint = errors.New("the durability checkpoint (file \"witness\") is missing or unreadable")
 
-func Read(dir string) (Testimony, error) {
+func Read(dir string) (Checkpoint, error) {
 	b, err := os.ReadFile(filepath.Join(dir, "witness"))
 	if err != nil && !os.IsNotExist(err) {
-		return Testimony{}, err
+		return Checkpoint{}, err
 	}
-	var best Testimony
+	var best Checkpoint
 	found := false
-	for at := 0; at < len(b) && at <= witnessSlot; at += witnessSlot {
-		if w, ok := decodeTestimony(b[at:min(at+witnessSlot, len(b))]); ok && (!found || w.generation > best.generation) {
+	for at := 0; at < len(b) && at <= checkpointSlot; at += checkpointSlot {
+		if w, ok := decodeCheckpoint(b[at:min(at+checkpointSlot, len(b))]); ok && (!found || w.generation > best.generation) {
 			best, found = w, true
 		}
 	}
 	if !found {
-		return best, errNoWitness
+		return best, errNoCheckpoint
 	}
 	return best, nil
 }
 
-// LastSequence returns the last transaction that the witness in dir names, for disks.Set.Load.
+// LastSequence returns the last transaction that the durability checkpoint in dir names, for disks.Set.Load.
 func LastSequence(dir string) uint64 {
 	w, err := Read(dir)
 	if err != nil { // Load reports that
@@ -164,13 +164,13 @@ func LastSequence(dir string) uint64 {
 	return w.Sequence
 }
 
-// Load reads the witness and weighs it against what is there.
-func Load(dd *datadir.Dir, old bool) (Testimony, error) {
+// Load reads the durability checkpoint and compares it with the store.
+func Load(dd *datadir.Dir, old bool) (Checkpoint, error) {
 	w, err := Read(dd.Path)
 	switch {
-	case errors.Is(err, errNoWitness) && !old:
-		return Testimony{Clean: true}, nil
-	case errors.Is(err, errNoWitness):
+	case errors.Is(err, errNoCheckpoint) && !old:
+		return Checkpoint{Clean: true}, nil
+	case errors.Is(err, errNoCheckpoint):
 		return w, dd.DoubtAll(err.Error() + ": cannot verify that the newest transactions are on disk")
 	case err != nil:
 		return w, err

@@ -1,4 +1,4 @@
-package tender
+package reclaim
 
 import (
 	"sync/atomic"
@@ -12,32 +12,32 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// Log is what the tender keeps of one log. Only a pass touches it, but for the atomics. The invariants:
+// Log is what the reclaimer keeps of one log. Only a pass touches it, but for the atomics. The invariants:
 //
 //   - Nothing is freed at or after the start that Badger has, or from the segment on where a replay begins.
 //   - Until the log is deleted, its files are freed under the editor's lock.
 type Log struct {
-	tender     *Tender
+	reclaimer  *Reclaimer
 	index      *index.Log
 	packing    *packer.Log
 	compaction *compaction.Log
 	roll       func(done func(error))
 
 	swept             record.Offset // entries below are deleted
-	owed              atomic.Bool   // the tender wants to be told when Badger knows more of the start
+	owed              atomic.Bool   // the reclaimer wants to be told when Badger knows more of the start
 	release           releaseState
 	packed, compacted runFiles
 }
 
-// Add returns the tender's part of a log. roll has the write queue start a new segment of it.
-func (t *Tender) Add(l *index.Log, p *packer.Log, c *compaction.Log, roll func(done func(error))) *Log {
-	return &Log{tender: t, index: l, packing: p, compaction: c, roll: roll, packed: runFiles{segs: l.Packs}}
+// Add returns the reclaimer's part of a log. roll has the write queue start a new segment of it.
+func (t *Reclaimer) Add(l *index.Log, p *packer.Log, c *compaction.Log, roll func(done func(error))) *Log {
+	return &Log{reclaimer: t, index: l, packing: p, compaction: c, roll: roll, packed: runFiles{segs: l.Packs}}
 }
 
 // Schedule has the next pass look at the log.
 func (l *Log) Schedule() {
-	l.tender.requeue(l)
-	l.tender.nudge()
+	l.reclaimer.requeue(l)
+	l.reclaimer.nudge()
 }
 
 // Trim moves the start of the log, and has what lies below it freed.
@@ -56,7 +56,7 @@ func (l *Log) Committed() {
 
 // Replaced frees what a compaction has replaced. Until then its copy counts as borrowed.
 func (l *Log) Replaced(copied *space.Scratch) {
-	t := l.tender
+	t := l.reclaimer
 	t.mu.Lock()
 	t.trimmed[l], t.copies = true, append(t.copies, copied)
 	t.mu.Unlock()
@@ -65,7 +65,7 @@ func (l *Log) Replaced(copied *space.Scratch) {
 
 // SkipDelays has the next pass roll, punch and evacuate without waiting, for tests.
 func (l *Log) SkipDelays() {
-	defer l.tender.Pause()()
+	defer l.reclaimer.Pause()()
 	l.release.rolled, l.release.pinned = time.Time{}, time.Time{}
 	l.release.punched, l.packed.punched, l.compacted.punched = time.Time{}, time.Time{}, time.Time{}
 }

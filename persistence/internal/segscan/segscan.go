@@ -1,5 +1,5 @@
-// Package survey reads what the segments of a log say without Badger. It changes nothing in the store.
-package survey
+// Package segscan reads what the segments of a log say without Badger. It changes nothing in the store.
+package segscan
 
 import (
 	"bytes"
@@ -14,11 +14,11 @@ import (
 
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
+	"github.com/sluicehq/sluice/persistence/internal/durability"
 	"github.com/sluicehq/sluice/persistence/internal/extsort"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
 	"github.com/sluicehq/sluice/persistence/internal/sharedlog"
-	"github.com/sluicehq/sluice/persistence/internal/witness"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -82,7 +82,7 @@ func One(dd *datadir.Dir, p *datadir.Pass, gid, generation uint32) (*Log, error)
 		if i > 0 && id != ids[i-1]+1 {
 			v.holes = append(v.holes, fmt.Sprintf("%s: segments %d to %d are missing", dir, ids[i-1]+1, id-1))
 		}
-		holes, err := v.surveyFile(dir, id, v.take)
+		holes, err := v.scanFile(dir, id, v.take)
 		if err != nil {
 			return nil, err
 		}
@@ -98,7 +98,7 @@ func One(dd *datadir.Dir, p *datadir.Pass, gid, generation uint32) (*Log, error)
 		v.Next = max(v.Next, layout.FrameSpan(f).Next)
 		return nil
 	})
-	return v, errors.Join(err, v.surveyPacks(dir), v.surveyGeneration(dir))
+	return v, errors.Join(err, v.scanPacks(dir), v.scanGeneration(dir))
 }
 
 // salvage is segment.Salvage with decryption. A frame that is not authentic is a hole.
@@ -161,8 +161,8 @@ func (v *Log) cut(f *segment.Frame) {
 	v.Next, v.cuts = f.Base, append(v.cuts, layout.EntryID{Index: f.Entry, Term: f.Term})
 }
 
-// takeState begins anew from a state frame: frames before it that have its
-// number or a later one were given up, and state that it does not repeat is
+// takeState starts over from a state frame: frames before it that have its
+// number or a later one were discarded, and state that it does not repeat is
 // gone.
 func (v *Log) takeState(f *segment.Frame) error {
 	st, err := layout.DecodeState(bytes.Clone(f.Meta))
@@ -214,7 +214,7 @@ func DoubtLogs(dd *datadir.Dir) (doubts []health.Doubt) {
 	if err != nil {
 		return []health.Doubt{{What: err.Error()}}
 	}
-	w, _ := witness.Read(dd.Path)
+	w, _ := durability.Read(dd.Path)
 	p := dd.BeginPass("listing what is missing")
 	for _, v := range all {
 		name := v.Name()
@@ -237,21 +237,21 @@ func DoubtLogs(dd *datadir.Dir) (doubts []health.Doubt) {
 
 // doubtOthers says what logs may have held that have no segments, as those of
 // topics whose batches are small: all of it is in Badger.
-func doubtOthers(dd *datadir.Dir, surveyed []*Log, w witness.Testimony) (doubts []health.Doubt) {
+func doubtOthers(dd *datadir.Dir, scanned []*Log, w durability.Checkpoint) (doubts []health.Doubt) {
 	ends, err := dd.LastEnds()
 	if err != nil {
 		doubts = append(doubts, health.Doubt{What: err.Error()})
 	}
-	made, err := witness.NewNames(dd)
+	made, err := durability.NewNames(dd)
 	if err != nil {
 		doubts = append(doubts, health.Doubt{What: err.Error()})
 	}
 	known := map[uint32]bool{}
-	for _, v := range surveyed {
+	for _, v := range scanned {
 		known[v.GID] = true
 	}
 	for _, e := range made {
-		known[e.GID] = known[e.GID] || e.Name == witness.Deleted
+		known[e.GID] = known[e.GID] || e.Name == durability.Deleted
 	}
 	for _, e := range append(ends, made...) {
 		if !w.Clean {
@@ -275,9 +275,9 @@ func (v *Log) Name() string {
 	return fmt.Sprintf("%08x", v.GID)
 }
 
-// surveyPacks reads the log's pack segments. A hole there may be what a stop has left; if it is
+// scanPacks reads the log's pack segments. A hole there may be what a stop has left; if it is
 // damage, it shows as missing offsets.
-func (v *Log) surveyPacks(dir string) error {
+func (v *Log) scanPacks(dir string) error {
 	stateNext := v.Next
 	take := func(f *segment.Frame) error {
 		if f.Kind == segment.State {
@@ -291,7 +291,7 @@ func (v *Log) surveyPacks(dir string) error {
 	}
 	ids, err := segment.List(datadir.PackFolder(dir))
 	for _, id := range ids {
-		if _, err := v.surveyFile(datadir.PackFolder(dir), id, take); err != nil {
+		if _, err := v.scanFile(datadir.PackFolder(dir), id, take); err != nil {
 			return err
 		}
 	}

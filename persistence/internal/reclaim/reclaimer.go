@@ -1,5 +1,5 @@
-// Package tender frees the space of trimmed, compacted and deleted logs.
-package tender
+// Package reclaim frees the space of trimmed, compacted and deleted logs.
+package reclaim
 
 import (
 	"cmp"
@@ -23,9 +23,9 @@ import (
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
-// Tender gives space back: entries below the start of a log first, then whole
+// Reclaimer frees space: entries below the start of a log first, then whole
 // segments; and what deleted logs have left.
-type Tender struct {
+type Reclaimer struct {
 	ctx    context.Context // ends when the store stops
 	dir    *datadir.Dir
 	kv     *badgerdb.DB
@@ -33,7 +33,7 @@ type Tender struct {
 
 	wake chan struct{}
 	done chan struct{}
-	one  sync.Mutex // tends at a time
+	one  sync.Mutex // one pass at a time
 
 	mu      sync.Mutex
 	trimmed map[*Log]bool
@@ -42,30 +42,30 @@ type Tender struct {
 }
 
 const (
-	tendEvery = 250 * time.Millisecond
-	tendRetry = 2 * time.Second
-	// Each log waits for a commit, which is slow on a saturated node. Up to tendWorkers logs share one.
-	tendWorkers = 16
+	passEvery = 250 * time.Millisecond
+	passRetry = 2 * time.Second
+	// Each log waits for a commit, which is slow on a saturated node. Up to passWorkers logs share one.
+	passWorkers = 16
 )
 
-// New returns a tender that works from Start until ctx ends.
-func New(ctx context.Context, dir *datadir.Dir, kv *badgerdb.DB, p *purge.Purger) *Tender {
-	return &Tender{ctx: ctx, dir: dir, kv: kv, purger: p, trimmed: map[*Log]bool{}, wake: make(chan struct{}, 1), done: make(chan struct{})}
+// New returns a reclaimer that works from Start until ctx ends.
+func New(ctx context.Context, dir *datadir.Dir, kv *badgerdb.DB, p *purge.Purger) *Reclaimer {
+	return &Reclaimer{ctx: ctx, dir: dir, kv: kv, purger: p, trimmed: map[*Log]bool{}, wake: make(chan struct{}, 1), done: make(chan struct{})}
 }
 
-func (t *Tender) Start() { task.Go(health.StopNode, t.run) }
+func (t *Reclaimer) Start() { task.Go(health.StopNode, t.run) }
 
-// Wait returns when the tender has stopped.
-func (t *Tender) Wait() { <-t.done }
+// Wait returns when the reclaimer has stopped.
+func (t *Reclaimer) Wait() { <-t.done }
 
 // Pause waits for a running pass, and has no file freed until resume is called.
-func (t *Tender) Pause() (resume func()) {
+func (t *Reclaimer) Pause() (resume func()) {
 	t.one.Lock()
 	return t.one.Unlock
 }
 
 // Forget has everything of a deleted log removed.
-func (t *Tender) Forget(gid uint32) {
+func (t *Reclaimer) Forget(gid uint32) {
 	t.mu.Lock()
 	t.gone = append(t.gone, gid)
 	t.mu.Unlock()
@@ -73,15 +73,15 @@ func (t *Tender) Forget(gid uint32) {
 }
 
 // Forgets says whether log gid was deleted.
-func (t *Tender) Forgets(gid uint32) bool {
+func (t *Reclaimer) Forgets(gid uint32) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return slices.Contains(t.gone, gid)
 }
 
-func (t *Tender) nudge() { task.Notify(t.wake) }
+func (t *Reclaimer) nudge() { task.Notify(t.wake) }
 
-func (t *Tender) run() {
+func (t *Reclaimer) run() {
 	defer close(t.done)
 	var retry <-chan time.Time
 	failing := false
@@ -93,29 +93,29 @@ func (t *Tender) run() {
 		case <-retry:
 		}
 		// Many trims become one.
-		if !backoff.Sleep(t.ctx, tendEvery) {
+		if !backoff.Sleep(t.ctx, passEvery) {
 			return
 		}
-		err := t.Tend()
+		err := t.RunPass()
 		if err != nil && !failing && !errors.Is(err, health.ErrClosed) {
 			t.dir.Log.Error("cannot reclaim disk space; retrying", "err", err)
 		}
 		if failing, retry = err != nil, nil; t.Pending() {
-			retry = time.After(tendRetry)
+			retry = time.After(passRetry)
 		}
 	}
 }
 
 // Pending reports whether the last pass left work for a later one.
-func (t *Tender) Pending() bool {
+func (t *Reclaimer) Pending() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return len(t.trimmed)+len(t.gone) > 0
 }
 
-// Tend makes one pass. What fails, or is not due yet, stays queued and does not
+// RunPass makes one pass. What fails, or is not due yet, stays queued and does not
 // hold up other logs.
-func (t *Tender) Tend() (err error) {
+func (t *Reclaimer) RunPass() (err error) {
 	t.one.Lock()
 	defer t.one.Unlock()
 	t.mu.Lock()
@@ -125,7 +125,7 @@ func (t *Tender) Tend() (err error) {
 	}
 	t.trimmed, t.gone, t.copies = map[*Log]bool{}, nil, nil
 	t.mu.Unlock()
-	err = task.All(gone, tendWorkers, func(gid uint32) error {
+	err = task.All(gone, passWorkers, func(gid uint32) error {
 		failed := t.erase(gid)
 		if failed != nil {
 			t.mu.Lock()
@@ -144,9 +144,9 @@ func (t *Tender) Tend() (err error) {
 }
 
 // sweepAll sweeps logs, and returns those whose active segment should be rolled.
-func (t *Tender) sweepAll(logs []*Log) (rolls []*Log, err error) {
+func (t *Reclaimer) sweepAll(logs []*Log) (rolls []*Log, err error) {
 	var mu sync.Mutex
-	err = task.All(logs, tendWorkers, func(l *Log) error {
+	err = task.All(logs, passWorkers, func(l *Log) error {
 		if t.ctx.Err() != nil || l.index.IsDeleted() || l.index.Placement.Failure() != nil {
 			return nil
 		}
@@ -170,16 +170,16 @@ func (t *Tender) sweepAll(logs []*Log) (rolls []*Log, err error) {
 	return rolls, err
 }
 
-func (t *Tender) requeue(l *Log) {
+func (t *Reclaimer) requeue(l *Log) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.trimmed[l] = true
 }
 
 // sweep deletes the entries below the start of l, and then the segments that
-// hold nothing else. Only what Badger knows of the start counts: a lazy log may have
+// hold nothing else. Only what Badger knows of the start counts: an interval log may have
 // acknowledged a later one, and a killed process would find a gap before its frames.
-func (t *Tender) sweep(l *Log) (nextStep, error) {
+func (t *Reclaimer) sweep(l *Log) (nextStep, error) {
 	l.index.Editor.Lock()
 	defer l.index.Editor.Unlock()
 	l.owed.Store(true)
@@ -222,7 +222,7 @@ func (t *Tender) sweep(l *Log) (nextStep, error) {
 
 // erase deletes the segments of a log that is no more, which takes no free space,
 // and then its keys. The registration stays: a gid is never used again.
-func (t *Tender) erase(gid uint32) error {
+func (t *Reclaimer) erase(gid uint32) error {
 	err := t.dir.Disks.Erase(gid, segment.Dir(t.dir.SegmentDir(), gid))
 	t.dir.Files.Forget(gid) // or their space stays taken
 	if err != nil {

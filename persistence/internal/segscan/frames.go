@@ -1,4 +1,4 @@
-package survey
+package segscan
 
 import (
 	"bytes"
@@ -14,7 +14,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
-// A survey keeps no frames, only a summary of each file. Whoever needs frames reads those files again.
+// A scan keeps no frames, only a summary of each file. Whoever needs frames reads those files again.
 
 // File is the summary of one segment.
 type File struct {
@@ -24,8 +24,8 @@ type File struct {
 	lastMeta uint64      // the index of its last frame that changes state
 }
 
-// surveyFile gives fn the frames of a segment, and adds it to v.files.
-func (v *Log) surveyFile(folder string, id uint32, fn func(*segment.Frame) error) ([]segment.Hole, error) {
+// scanFile gives fn the frames of a segment, and adds it to v.files.
+func (v *Log) scanFile(folder string, id uint32, fn func(*segment.Frame) error) ([]segment.Hole, error) {
 	file := File{folder: folder, id: id, Offsets: layout.Span{First: math.MaxInt64}}
 	holes, err := v.salvage(folder, id, func(f *segment.Frame) error {
 		if v.isBatch(f) {
@@ -148,10 +148,10 @@ func (s *State) All(yield func(key string, value []byte) bool) {
 	}
 }
 
-// surveyGeneration adds the batches of the newest generation in dir that was
+// scanGeneration adds the batches of the newest generation in dir that was
 // finished: the segments before it may be gone. One that was not, the old
 // generation or the log itself stands for.
-func (v *Log) surveyGeneration(dir string) error {
+func (v *Log) scanGeneration(dir string) error {
 	numbers, err := datadir.GenerationsIn(dir)
 	if err != nil {
 		return err
@@ -179,7 +179,7 @@ func (v *Log) surveyGeneration(dir string) error {
 
 func (v *Log) takeGeneration(folder string, ids []uint32) error {
 	for _, id := range ids {
-		_, err := v.surveyFile(folder, id, func(f *segment.Frame) error {
+		_, err := v.scanFile(folder, id, func(f *segment.Frame) error {
 			switch {
 			case f.Kind == segment.State && !v.Known && len(f.Meta) > 0:
 				st, err := layout.DecodeState(bytes.Clone(f.Meta))

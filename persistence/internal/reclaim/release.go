@@ -1,4 +1,4 @@
-package tender
+package reclaim
 
 import (
 	"cmp"
@@ -54,7 +54,7 @@ func (l *Log) DiskBytes(live int64) int64 {
 }
 
 // releaseSegments unlinks the segments of l that hold nothing from to on.
-func (t *Tender) releaseSegments(l *Log, to record.Offset) (nextStep, error) {
+func (t *Reclaimer) releaseSegments(l *Log, to record.Offset) (nextStep, error) {
 	segs := l.index.Segs.Segments()
 	if len(segs) == 0 || len(segs) == 1 && segs[0].Empty() {
 		return nothingMore, nil
@@ -108,7 +108,7 @@ func (t *Tender) releaseSegments(l *Log, to record.Offset) (nextStep, error) {
 }
 
 // unlinkBelow unlinks the segments before keep, to which no live batch points.
-func (t *Tender) unlinkBelow(l *Log, keep uint32) error {
+func (t *Reclaimer) unlinkBelow(l *Log, keep uint32) error {
 	if err := t.inlineRecordless(l, segment.Place{Segment: keep}); err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func (t *Tender) unlinkBelow(l *Log, keep uint32) error {
 }
 
 // punch frees the dead beginning of the sealed segment that pin lies in.
-func (t *Tender) punch(l *Log, pin segment.Place) (nextStep, error) {
+func (t *Reclaimer) punch(l *Log, pin segment.Place) (nextStep, error) {
 	r := &l.release
 	if pin == r.hole {
 		return nothingMore, nil
@@ -159,7 +159,7 @@ func (l *Log) findPin(to record.Offset) (segment.Place, error) {
 }
 
 // roll starts a new segment in each of logs, all at once.
-func (t *Tender) roll(logs []*Log) (err error) {
+func (t *Reclaimer) roll(logs []*Log) (err error) {
 	done := make(chan error, len(logs))
 	for _, l := range logs {
 		l.release.rolled = time.Now()
@@ -175,7 +175,7 @@ func (t *Tender) roll(logs []*Log) (err error) {
 
 // RollRestored rolls the active segments that may have come with a hole. A repair then finds in the
 // new state frame what the omitted frames had set.
-func (t *Tender) RollRestored(logs []*Log) error {
+func (t *Reclaimer) RollRestored(logs []*Log) error {
 	t.one.Lock()
 	defer t.one.Unlock()
 	return t.roll(slices.DeleteFunc(logs, func(l *Log) bool {
@@ -198,7 +198,7 @@ const (
 
 // inlineRecordless moves into Badger the live raft entries without records that lie
 // before a place.
-func (t *Tender) inlineRecordless(l *Log, before segment.Place) error {
+func (t *Reclaimer) inlineRecordless(l *Log, before segment.Place) error {
 	edit := l.index.BeginEdit()
 	mark, err := l.index.Mark()
 	if err != nil {
@@ -231,7 +231,7 @@ func (t *Tender) inlineRecordless(l *Log, before segment.Place) error {
 
 // evacuate moves the live batches out of a sealed segment that begins with dead
 // bytes, if that is worth it.
-func (t *Tender) evacuate(l *Log, sealed segment.Info, dead int64) (nextStep, error) {
+func (t *Reclaimer) evacuate(l *Log, sealed segment.Info, dead int64) (nextStep, error) {
 	r := &l.release
 	if live := sealed.Bytes - dead; live > evacuateBytes || live*evacuateRatio > dead || t.dir.Offline {
 		return nothingMore, nil

@@ -11,11 +11,11 @@ import (
 	"github.com/sluicehq/sluice/internal/durable"
 )
 
-// Mend leaves a store in which every link leads to a file, and forgets the offline disks in lost without
+// Repair leaves a store in which every link leads to a file, and forgets the offline disks in lost without
 // touching them. The segments of the links that it deletes are then missing as they can be on one disk.
 // nameOf returns the name that a file without a link should have; "" if nothing needs it.
 // No log is open yet.
-func (v *Salvage) Mend(lost []string, nameOf func(gid, segment uint32) string) error {
+func (v *Salvage) Repair(lost []string, nameOf func(gid, segment uint32) string) error {
 	s := v.set
 	for _, link := range v.Links {
 		if d := v.DiskOf(link); d != nil && !slices.Contains(lost, d.Path) {
@@ -24,7 +24,7 @@ func (v *Salvage) Mend(lost []string, nameOf func(gid, segment uint32) string) e
 			}
 		}
 	}
-	if err := v.mendFiles(); err != nil {
+	if err := v.repairFiles(); err != nil {
 		return err
 	}
 	if err := v.removeDangling(); err != nil { // first: the segment may have moved to another disk
@@ -44,8 +44,8 @@ func (v *Salvage) Mend(lost []string, nameOf func(gid, segment uint32) string) e
 	return nil
 }
 
-// mendFiles rewrites the markers and the list, where they were damaged.
-func (v *Salvage) mendFiles() (err error) {
+// repairFiles rewrites the markers and the list, where they were damaged.
+func (v *Salvage) repairFiles() (err error) {
 	for dir, m := range v.markers {
 		err = errors.Join(err, writeLine(filepath.Join(dir, markerName), m))
 	}
