@@ -16,29 +16,54 @@ import (
 //   - At most one sync worker has the log, and only that one appends to its own segments.
 //   - Once the store is open, handed is what the log's Next will be after the writes in flight.
 type appendQueue struct {
-	// Under writeQueue.mu.
-	flush         Policy
-	state         [][]byte
-	handed        record.Offset // where the next append begins
-	begun         bool          // there was an append in this run
-	first, last   *part         // in the order of Submit, not yet with the committer
-	todo          *part         // the first that no worker has taken
-	working       bool          // some worker has the log, or will
-	strict        int           // writes that lazy acks must wait for
-	late          int           // parts of an interval log that are acknowledged after their commit, and are not yet
-	armed         bool          // an interval sync will be due
-	armedSoon     bool          // one will be due after indexFsyncedAfter
-	syncing       chan struct{} // closed when the interval fsync that runs beside the writes is over; nil: none runs
-	flushDue      bool
-	flushed       []chan error
-	paced         pacedLog
-	usualInFlight int64 // a moving average of flight, as small Raft entries arrive
-	// leaving: it is lazy no more, but its state is still ordered with its appends.
+	// writeQueue.mu guards the fields up to leaving.
+
+	flush Policy
+	// state has the key prefixes of the log's state. Under an interval policy, changes of such keys
+	// keep the order of the appends, so that a crash cannot keep a cursor and lose its records.
+	state [][]byte
+	// handed is the offset at which the next append begins. Only a truncation or reset lowers it.
+	handed record.Offset
+	// begun is set by the first append since the store was opened.
+	begun bool
+
+	// first and last are the list of parts that the committer does not have yet, in the order of Submit.
+	first, last *part
+	// todo is the first part in that list that needs a worker and has none, or nil.
+	todo *part
+	// working is set while the log is queued or running in a syncPool.
+	working bool
+
+	// strict counts the reasons to acknowledge only after the commit: strict writes in flight,
+	// a change of policy, a snapshot. While it is above zero, new writes are not acknowledged early.
+	strict int
+	// late counts the parts of an interval log that the committer has yet to acknowledge.
+	// A worker waits for zero before it acknowledges later parts, which keeps the order.
+	late int
+	// armed and armedSoon are set while a timer runs that will set flushDue: that of the
+	// interval, and that of indexFsyncedAfter.
+	armed, armedSoon bool
+	// syncing is nil unless an interval fsync runs beside the writes, and is closed when that ends.
+	// Only one runs at a time, so bundles reach the committer in order.
+	syncing chan struct{}
+	// flushDue asks the next worker to fsync an interval log.
+	flushDue bool
+	// flushed are answered when Badger has what that fsync covers.
+	flushed []chan error
+
+	paced pacedLog
+	// usualInFlight is a moving average of inFlight, sampled as small Raft entries arrive.
+	usualInFlight int64
+	// leaving is set while the log has left its interval policy but is still in
+	// writeQueue.intervalLogs, so that its state stays ordered with its queued appends.
 	leaving bool
 
-	readyNext *Log          // under syncPool.mu
-	stored    record.Offset // the start that Badger has, or is about to; the committer's own
-	inFlight  atomic.Int64  // the bytes handed over and not yet answered
+	// readyNext is the next log in the queue of a syncPool, whose mu guards it.
+	readyNext *Log
+	// stored is the log start that Badger has, or is about to have. It belongs to the committer.
+	stored record.Offset
+	// inFlight is the payload bytes that were accepted and are not yet answered.
+	inFlight atomic.Int64
 }
 
 // sampleInFlight updates usualInFlight. Samples are capped, so that one stall does not count as a stream.
@@ -46,25 +71,28 @@ func (a *appendQueue) sampleInFlight() {
 	a.usualInFlight += (min(a.inFlight.Load(), 4*sharedlog.DeepBytes) - a.usualInFlight) / 16
 }
 
-// part is what a write has to do in one log. The parts of a log are a list in
-// the order of Submit.
+// part is a write's place in the queue of one log. A write has one part for each log whose order it
+// keeps, and goes to the committer when all of them are synced and first in their queues.
 type part struct {
 	w    *Write
 	log  *Log
-	next *part
-	// synced: nothing of the part waits for a sync any more.
+	next *part // of the same log, in the order of Submit
+	// synced is set when the part waits for no fsync.
 	synced bool
-	strict bool // counted in its log
-	late   bool // counted in its log
-	// counted: the part has been the first of its log, and synced.
+	// strict and late are set while the part counts in the appendQueue field of the same name.
+	strict, late bool
+	// counted is set once release has subtracted the part from Write.wait, which must happen only once.
 	counted bool
-	pos     segment.Position // behind its frames
+	// pos is the position after the part's frames in the log's segment.
+	pos segment.Position
 }
 
 // enqueue puts w into the order of its logs, or straight before the committer
 // when nothing is ahead of it.
 func (q *writeQueue) enqueue(w *Write) {
 	q.joinLogs(w)
+	// A write that needs no fsync still queues behind earlier writes of its logs. Otherwise
+	// Badger could get its offsets first, and a crash would leave a hole in the log.
 	ahead := w.segs && w.err == nil
 	for i := range w.parts {
 		l := w.parts[i].log
@@ -103,8 +131,8 @@ func (q *writeQueue) enqueue(w *Write) {
 	}
 }
 
-// joinLogs lists the logs whose order w keeps: those it appends to, and lazy
-// ones that it trims or whose state it changes.
+// joinLogs lists the logs whose order w keeps: those it appends to, and interval
+// logs that it trims or whose state it changes.
 func (q *writeQueue) joinLogs(w *Write) {
 	join := func(l *Log) {
 		for i := range w.parts {
@@ -159,6 +187,7 @@ func (q *writeQueue) release(l *Log) {
 			p.w.wait--
 		}
 		w := p.w
+		// The write is atomic: it holds up this log until its other logs are ready too.
 		if w.wait > 0 {
 			return
 		}
@@ -167,6 +196,7 @@ func (q *writeQueue) release(l *Log) {
 		}
 		q.commit(item{w: w})
 		for i := range w.parts {
+			// Synced writes behind w in its other logs have no worker left that would release them.
 			if other := w.parts[i].log; other != l {
 				q.release(other)
 			}
@@ -182,10 +212,10 @@ func (q *writeQueue) pop(l *Log) {
 	}
 }
 
-// landed notes that the batches of w are not on their way any more.
+// endInFlight subtracts the batches of w from the bytes in flight of their logs.
 func (q *writeQueue) endInFlight(w *Write) {
 	if w.err != nil {
-		return // it was never on its way
+		return // a refused write was never added
 	}
 	for i := range w.Appends {
 		a := &w.Appends[i]

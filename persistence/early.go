@@ -19,6 +19,8 @@ const sharedBytes = 128 << 10
 
 // replayable reports whether a replay of one log restores all of w; q.mu is held.
 func (w *Write) replayable() bool {
+	// Truncations and trims take effect for readers in finishWrite, after their transaction.
+	// Strict writes and Raft hard states are promised to be in Badger when they are answered.
 	if len(w.Appends) == 0 || w.Strict || w.hard || w.cuts() || len(w.Trims) > 0 {
 		return false
 	}
@@ -28,6 +30,8 @@ func (w *Write) replayable() bool {
 			return false
 		}
 	}
+	// The sync worker acknowledges the writes of an interval log. While strict is set, as in a
+	// change of policy, every write of the log must wait for its commit.
 	return !l.appends.flush.IsInterval() && l.appends.strict == 0
 }
 
@@ -45,10 +49,15 @@ func (q *writeQueue) prefersShared(w *Write, bytes int) bool {
 		return false
 	}
 	appends := &w.Appends[0].Log.appends
+	// Shared batches are written twice, since the drainer copies them to their log. That costs
+	// more than the saved fsync if the batches are large, or if enough of this log's bytes wait
+	// to be worth an fsync of their own.
 	if bytes > min(sharedBytes-appends.paced.bytes, len(w.Appends)*2*q.opt.Threshold) {
 		return false
 	}
 	backlog := q.pacer.recentBacklog()
+	// Sharing saves fsyncs only while several logs are written at once. The backlog needs room
+	// for a whole group, or the committer would have to put these batches into Badger.
 	return q.spread.Shares(q.writes, appends.usualInFlight, backlog.Paces()) && backlog.Admits(layout.GroupBytes)
 }
 
@@ -65,16 +74,23 @@ func (w *Write) weight() int64 { return packing.Weight(len(w.Appends), int64(w.p
 
 // earlyAcks picks those writes from the committer's groups. It belongs to the committer's goroutine.
 type earlyAcks struct {
-	c        *committer
+	c *committer
+	// mainDisk is told how long each shared commit took, which shows whether that disk is congested.
 	mainDisk *syncPool
-	load     sharedlog.Load
-	held     map[*Log]bool // have something in this group that waits for the transaction
-	own      map[*Log]bool // have a frame of this group in their own segment
-	shared   []*Write
-	places   []segment.Place
+	// load decides whether the node is busy enough to use shared segments.
+	load sharedlog.Load
+	// held has the logs with an item in this group that needs the transaction. Their later writes
+	// need it too, or they would be durable before that item. pick resets it.
+	held map[*Log]bool
+	// own has the logs with a frame of this group in their own segment. pick resets it.
+	own map[*Log]bool
+	// shared passes writes from pick to write, and is empty between groups.
+	shared []*Write
+	// places is the buffer of write, kept to save allocations.
+	places []segment.Place
 }
 
-// ownSegment reports whether it has had the one fsync that it needs.
+// ownSegment reports whether the item is durable already, by the fsync of its log's own segment.
 func (it *item) ownSegment() bool { return it.replays() && it.w.segs }
 
 func (it *item) replays() bool {
@@ -113,6 +129,8 @@ func (e *earlyAcks) acknowledgeShared(items []item) ([]item, error) {
 		e.c.unindexed.add(w)
 	}
 	n := 0
+	// Early writes behind the first other item are durable, but their answers wait for its
+	// transaction, since acknowledgements keep the order of the queue.
 	for n < len(items) && items[n].w != nil && items[n].w.early {
 		n++
 	}

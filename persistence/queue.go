@@ -36,28 +36,51 @@ type writeEnv struct {
 
 // writeQueue orders writes. It assigns their offsets, keeps them in a queue per log, has the
 // sync pool write and fsync their payloads, passes them to the committer in log order, and
-// acknowledges them. write.go has the way in, worker.go and lazy.go the work on one log.
+// acknowledges them. write.go accepts a write; worker.go and lazy.go do the work on one log.
+//
+// The invariants:
+//
+//   - The writes of one log reach the committer, and are acknowledged, in the order of Submit.
+//     A refused write keeps its place too, so its error does not overtake an earlier answer.
+//   - A write with frames in its log's own segment reaches the committer only after their fsync.
+//     Otherwise a crash could leave Badger pointing at bytes that the disk never had.
+//   - Payloads are written and fsynced without mu, which every writer of every log needs.
 type writeQueue struct {
 	*writeEnv
 	committer *committer
-	pools     []*syncPool    // by disk, so that a slow one takes no workers from the others
-	workers   sync.WaitGroup // of all pools: a log may pass from one to another
+	// pools has one entry per disk, so that a slow disk takes no workers from the others.
+	// It does not change after the first write.
+	pools []*syncPool
+	// workers counts the goroutines of all pools, since a log may pass from one pool to another,
+	// and the interval fsyncs that run beside them.
+	workers sync.WaitGroup
 
-	writing atomic.Int32 // logs with appends in flight
-	high    atomic.Int64 // no offset above was handed out
+	// writing is the number of logs whose appendQueue.inFlight is above zero.
+	writing atomic.Int32
+	// high is at least every offset assigned in any log. It is raised under mu, and the durability
+	// checkpoint stores it, so that a start after a crash can skip offsets that clients may have seen.
+	high atomic.Int64
 	// highBefore is high as the checkpoint had it when the store was opened.
 	highBefore int64
 
+	// unflushed has the logs with acknowledged writes that Badger lacks. It has its own lock.
 	unflushed unflushedSet
 
-	// mu also guards the appendQueue of each Log.
-	mu           sync.Mutex
-	inTime       sync.Cond // a log's late count is less; its lock is mu
+	// mu guards the fields below, and the appendQueue of each Log. Code that may add to
+	// the outbox unlocks it with dispatch.
+	mu sync.Mutex
+	// inTime is broadcast when the late count of a log has fallen. Its lock is mu.
+	inTime sync.Cond
+	// intervalLogs has every log with an interval policy, and those that are leaving one.
 	intervalLogs intervalSet
 	pacer        pacer
-	writes       uint64 // handed over so far, in all runs
-	spread       sharedlog.Spread
-	outbox       []item // for the committer; empty whenever mu is free
+	// writes is the number of the newest write. Frames store these numbers, so they
+	// continue after a restart (resumeAfter).
+	writes uint64
+	// spread remembers whether many logs were written at once lately.
+	spread sharedlog.Spread
+	// outbox collects items for the committer. It is empty whenever mu is free.
+	outbox []item
 }
 
 func newWriteQueue(env *writeEnv) *writeQueue {
@@ -73,8 +96,8 @@ func (q *writeQueue) addPool() {
 	q.pools = append(q.pools, newSyncPool(q.opt.SyncWorkers, &q.workers, q.work))
 }
 
-// commit puts it behind all that waits for the committer; q.mu is held, and is
-// released with dispatch.
+// commit queues an item behind all that waits for the committer. The caller holds q.mu, and
+// must release it with dispatch, or the item would stay in the outbox.
 func (q *writeQueue) commit(it item) { q.outbox = append(q.outbox, it) }
 
 // dispatch passes the outbox to the committer and unlocks q.mu. Items that became ready
@@ -96,10 +119,13 @@ func (q *writeQueue) close() bool {
 		q.mu.Unlock()
 		return false
 	}
+	// Interval logs have acknowledged writes that are not fsynced, and their timers do nothing
+	// in a closed store.
 	for _, l := range q.intervalLogs.all {
 		l.appends.flushDue = true
 		q.schedule(l)
 	}
+	// Delayed writes have their offsets, and their callers wait for an answer.
 	q.pacer.releaseAll()
 	q.dispatch()
 	for _, pool := range q.pools {
@@ -157,12 +183,15 @@ func (q *writeQueue) registration(l *Log) (layout.Registration, uint64) {
 	return layout.Registration{Name: l.index.Name, Flush: l.appends.flush, State: l.appends.state}, q.writes
 }
 
-// finish moves the ends of the logs on and calls back, in order.
+// finish publishes and acknowledges items that the committer is done with, in order. failed is
+// the store's failure, or nil. q.mu is not held, so a callback may submit another write.
 func (q *writeQueue) finish(items []item, failed error) {
 	for i := range items {
 		switch it := &items[i]; {
 		case it.w != nil:
 			q.finishWrite(it.w, failed)
+			// The writes of a bundle were acknowledged before. After a failure its entries stay in
+			// memory, since Badger may lack them.
 		case it.b != nil && failed == nil:
 			it.b.log.reclaim.Committed()
 			it.b.log.bundles.indexed(it.b, &q.unflushed)
@@ -182,6 +211,8 @@ func (q *writeQueue) finishWrite(w *Write, failed error) {
 	if err == nil {
 		err = failed
 	}
+	// The new end is published before Done, so that a caller can read what was acknowledged.
+	// An early write was published when it entered its bundle.
 	if err == nil && !w.early {
 		for i := range w.Appends {
 			a := &w.Appends[i]
@@ -196,6 +227,8 @@ func (q *writeQueue) finishWrite(w *Write, failed error) {
 		}
 	}
 	w.cutOver()
+	// The caller may reuse w once Done is called, so its parts are read first. The counts fall
+	// only after Done, or a worker could acknowledge a later write of an interval log before w.
 	var strict, late []*Log
 	for i := range w.parts {
 		if w.parts[i].strict {
@@ -252,10 +285,10 @@ func (q *writeQueue) unregister(l *Log) {
 	q.intervalLogs.remove(l)
 }
 
-// change has l go by another flush policy and other prefixes of state, while it may
-// be written to. Until all of the old policy is in Badger every write is
-// acknowledged after its commit: none of the new one then overtakes one of the old,
-// on its way to the disk or back.
+// change gives l another flush policy and other state prefixes while it may be written to.
+// Until Badger has every write made under the old policy, all writes of l are acknowledged
+// only after their commit. So a write under the new policy cannot become durable, or be
+// acknowledged, before one under the old.
 func (q *writeQueue) change(l *Log, to layout.Registration) error {
 	q.mu.Lock()
 	q.pacer.releaseLog(l, false)
@@ -269,6 +302,7 @@ func (q *writeQueue) change(l *Log, to layout.Registration) error {
 	q.dispatch()
 	var err error
 	if busy {
+		// This trim changes nothing. It is a barrier: it commits after every earlier write of l.
 		err = q.Do(&Write{Trims: []Trim{{l, l.Start()}}, Strict: true, behind: l})
 	}
 	if err == nil {
@@ -294,8 +328,9 @@ func (q *writeQueue) change(l *Log, to layout.Registration) error {
 	return err
 }
 
-// settle lets the state of a log that is not lazy any more be written without its
-// appends again, once none is left that was not; q.mu is held.
+// settle removes a log that has left its interval policy from intervalLogs, once its queue is
+// empty. Any sooner, a change of its state could overtake one that is still queued with its
+// appends. q.mu is held.
 func (q *writeQueue) settle(l *Log) {
 	if l.appends.leaving && l.appends.first == nil {
 		l.appends.leaving = false
@@ -303,7 +338,7 @@ func (q *writeQueue) settle(l *Log) {
 	}
 }
 
-// addIntervalLog lists l if its policy is lazy; q.mu is held.
+// addIntervalLog lists l if it has an interval policy; q.mu is held.
 func (q *writeQueue) addIntervalLog(l *Log) {
 	if l.appends.flush.IsInterval() {
 		q.intervalLogs.add(l)
@@ -329,6 +364,7 @@ func (q *writeQueue) whileFlushed(fn func()) error {
 		return err
 	}
 	intervalLogs := slices.Clone(q.intervalLogs.all)
+	// The buffer has room for every answer, so the committer never blocks on it.
 	flushed := make(chan error, len(intervalLogs))
 	for _, l := range intervalLogs {
 		l.appends.strict++

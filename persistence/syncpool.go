@@ -12,20 +12,29 @@ import (
 // syncPool runs the goroutines that write and fsync segments. It starts them on demand, up
 // to a limit, and serves logs in the order in which they were added. A log waits only while a
 // worker is busy or about to look for one, so the end of a congestion needs no timer.
+//
+// A log is queued or running at most once, which appendQueue.working ensures. Two workers
+// on one log would interleave their frames in its segment.
 type syncPool struct {
-	limit int
+	limit int                // the most workers
 	work  func(*Log, *group) // called without mu; the group is the worker's own buffer
-	wg    *sync.WaitGroup
+	wg    *sync.WaitGroup    // shared by the pools of all disks
 
-	mu          sync.Mutex
-	ready       sync.Cond
-	first, last *Log // linked by appendQueue.readyNext
-	workers     int
-	idle        int
-	stopping    bool
+	// mu guards the fields below. It is taken under writeQueue.mu, never the other way round.
+	mu sync.Mutex
+	// ready is signalled when the first log is due, and broadcast by stop.
+	ready sync.Cond
+	// first and last are the queue of logs, linked by appendQueue.readyNext. Both are nil if it is empty.
+	first, last *Log
+	// workers counts the goroutines, and idle those that wait for ready: idle <= workers <= limit.
+	workers, idle int
+	// stopping makes a worker exit where it would wait. The pool still accepts logs.
+	stopping bool
 
-	queued, running int // logs
-	congestion      pacing.Congestion
+	// queued is the length of the queue, and running the number of logs that workers have.
+	queued, running int
+	// congestion lowers the number of logs that may run while small commits are slow on this disk.
+	congestion pacing.Congestion
 }
 
 func newSyncPool(limit int, wg *sync.WaitGroup, work func(*Log, *group)) *syncPool {
@@ -65,6 +74,7 @@ func (p *syncPool) wake() {
 	if !p.due() {
 		return
 	}
+	// At the limit the log is not forgotten: each busy worker looks at the queue after its turn.
 	if p.idle == 0 && p.workers < p.limit {
 		p.workers++
 		p.wg.Go(task.Guard(health.StopNode, p.worker))
@@ -89,7 +99,9 @@ func (p *syncPool) next(previous *Log) *Log {
 	}
 	for !p.due() {
 		if p.stopping {
-			p.workers-- // a log whose sync ends later may need one more
+			// An interval fsync that ends later may queue its log again. Unless this worker
+			// is subtracted, wake could find the pool at its limit and start none.
+			p.workers--
 			return nil
 		}
 		p.idle++
@@ -97,10 +109,14 @@ func (p *syncPool) next(previous *Log) *Log {
 		p.idle--
 	}
 	l := p.first
-	if p.first, l.appends.readyNext = l.appends.readyNext, nil; p.first == nil {
+	p.first = l.appends.readyNext
+	l.appends.readyNext = nil
+	if p.first == nil {
 		p.last = nil
 	}
 	p.queued, p.running = p.queued-1, p.running+1
+	// Several logs can become due at once, as when a congestion ends, and no add follows to
+	// wake a worker for them. So each worker wakes the next.
 	p.wake()
 	return l
 }

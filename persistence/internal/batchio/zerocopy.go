@@ -45,7 +45,10 @@ func (b *FileBatch) Send(socket, from int) (int, error) {
 // FileBatches collects what reads have left in files. It keeps those files open until
 // Truncate(0). A nil one stays empty, and makes a read copy everything.
 type FileBatches struct {
-	list  []FileBatch
+	// list is in the order of reading. Adjacent batches share one reference to their span,
+	// which Truncate releases once.
+	list []FileBatch
+	// bytes is the sum of the sizes in list.
 	bytes int
 }
 
@@ -104,11 +107,14 @@ func (r *run) collect(l *index.Log, buf []byte) (out []byte, bad int, err error)
 	}
 	for from := 0; from < len(r.places); {
 		segs, to := l.SegsOf(r.places[from].Segment), from+segment.Adjacent(r.places[from:])
+		// Batches in shared segments are small and lie between those of other logs, so they are
+		// always copied, with one call for all of them.
 		scattered := logindex.Shared(r.places[from].Segment)
 		for scattered && to < len(r.places) && logindex.Shared(r.places[to].Segment) {
 			to++
 		}
-		// Once damage was found, a read may have brought it into the page cache.
+		// Once the store has found damage, Pin verifies recent batches too: a read may have brought
+		// the damaged bytes into the page cache, and sendfile would pass them on unchecked.
 		if scattered || r.files == nil || !r.files.add(segs, r.entries[from:to], r.places[from:to], len(buf), !l.Health.Doubted.Load()) {
 			if buf, bad, err = segs.ReadAll(r.places[from:to], buf); err != nil {
 				return buf, from + bad, err
