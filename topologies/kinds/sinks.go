@@ -169,7 +169,7 @@ var sinks = []*Kind{
 			Property{Name: "hdfs.useRawLocalFileSystem", Type: Bool, Default: "false", Meaning: "Whether Flume writes local files without checksum files beside them.", Support: Ignored, Note: "sluice never writes checksum files."},
 			Property{Name: "serializer", Type: Class, Category: Serializer, Default: "TEXT", Meaning: "How an event is written, for DataStream and CompressedStream."},
 			Property{Name: "timeField", Type: String, Meaning: "A field of the body, such as order.placed or @timestamp, whose time the escapes use: a time, a date, or a count since 1970. An event without it uses its own timestamp.", Support: Noted, Note: "sluice only"},
-			Property{Name: "pathHeaderAllowSlash", Type: Bool, Meaning: "Whether slashes in a header's value make directories. Unless it is set they do, except in a NAME=VALUE folder and for a sink whose stored state says that they do.", Support: Noted, Note: "sluice only"},
+			Property{Name: "pathHeaderAllowSlash", Type: Bool, Meaning: "Whether slashes in a header's value make directories. Unless it is set they do, except in a NAME=VALUE folder and for an existing sink that keeps the flat layout.", Support: Noted, Note: "sluice only"},
 		),
 	},
 }
