@@ -103,7 +103,7 @@ type Type struct {
 	// Bounded says that a Conversion to this time gives only counts for which Clock.IsReadable holds.
 	Bounded bool
 	// Lenient marks the type of a column that somebody else has chosen. It takes whatever spells
-	// one of its values, and a timestamp without a zone is in UTC. See lenient.go.
+	// one of its values, and a timestamp without a zone is in UTC. See convert.go.
 	Lenient bool
 	// UUID says that the text of a Lenient Fixed is a UUID, and not base64.
 	UUID bool
