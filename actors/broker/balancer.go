@@ -68,8 +68,8 @@ func (b *Balancer) heir(r partition.Ref) (heir uint64) {
 	return heir
 }
 
-// handOverMetadata has another node lead the metadata, if this one does.
-func (b *Balancer) handOverMetadata() bool {
+// transferMetadata has another node lead the metadata, if this one does.
+func (b *Balancer) transferMetadata() bool {
 	r := b.catalog.metadata.Load()
 	if r == nil || !r.Leading() {
 		return false
@@ -89,7 +89,7 @@ func (b *Balancer) handOverMetadata() bool {
 // transferController hands the metadata to a node with space, if there is one.
 func (b *Balancer) transferController() bool {
 	r := b.catalog.metadata.Load()
-	return r != nil && r.Leading() && !b.disks.isFull(int32(b.heir(*r))) && b.handOverMetadata()
+	return r != nil && r.Leading() && !b.disks.isFull(int32(b.heir(*r))) && b.transferMetadata()
 }
 
 // Elect has a partition led by another of its replicas. It blocks until that

@@ -53,7 +53,7 @@ func (h *Handover) HandOver(ctx context.Context) (left int, err error) {
 			h.reassignWake.ring()
 		}
 		// The metadata goes last: it decides about the others.
-		if left == 1 && time.Since(handed) > transferPause && h.balancer.handOverMetadata() {
+		if left == 1 && time.Since(handed) > transferPause && h.balancer.transferMetadata() {
 			handed = time.Now()
 		}
 		select {

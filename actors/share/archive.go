@@ -39,8 +39,8 @@ func (s *shares) deadLetterTopic(group string) string {
 	return s.config(group, "errors.deadletterqueue.topic.name")
 }
 
-// givenUp goes on with records whose fate the coordinator has stored.
-func (a *Actor) givenUp(p *part, runs []Run) {
+// finishArchiving goes on with records whose new state the coordinator has stored.
+func (a *Actor) finishArchiving(p *part, runs []Run) {
 	var archived []Run
 	for _, r := range runs {
 		if r.State != archiving {

@@ -143,7 +143,7 @@ func (a *Actor) loaded(m loaded) {
 		p.epoch = m.epoch
 		p.state = NewPartition(m.start, a.deliveryMax(p.group), a.locksMax(p.group))
 		p.state.Restore(m.runs)
-		a.givenUp(p, slices.DeleteFunc(slices.Clone(p.state.runs), func(r Run) bool { return r.State != archiving }))
+		a.finishArchiving(p, slices.DeleteFunc(slices.Clone(p.state.runs), func(r Run) bool { return r.State != archiving }))
 		a.wake(p)
 	default:
 		p.epoch = m.epoch
@@ -213,7 +213,7 @@ func (a *Actor) changed(p *part, done func(code int16)) {
 		p.state.givenUp = nil
 		p.next = append(p.next, func(code int16) {
 			if code == 0 {
-				a.givenUp(p, runs)
+				a.finishArchiving(p, runs)
 			}
 		})
 	}
