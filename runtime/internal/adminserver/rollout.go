@@ -139,7 +139,7 @@ func (p *progress) look(nodes []admin.Status) {
 		hosts := slices.DeleteFunc(slices.Clone(newest.Nodes[name]), func(h deploy.Host) bool { return h.State == "fenced" || h.State == "gone" })
 		for _, c := range p.Plan.Changes {
 			switch {
-			case c.Agent != name || !begins(c):
+			case c.Agent != name || !verdict.Begins(c):
 			case len(hosts) == 0:
 				p.problems = append(p.problems, c.Part()+": no node that may run it is up")
 			case len(hosts) < len(newest.Nodes[name]):
@@ -235,7 +235,7 @@ func (p *progress) spendBudget(instances int) {
 // noteHeld notes whether a has new components, and what its new channels hold.
 func (p *progress) noteHeld(n admin.Status, a agent.Status, plan topologies.Plan) {
 	for _, c := range plan.Changes {
-		if c.Agent != a.Name || !begins(c) {
+		if c.Agent != a.Name || !verdict.Begins(c) {
 			continue
 		}
 		p.fresh = true
@@ -281,10 +281,6 @@ func snapshotOf(n admin.Status) verdict.Snapshot {
 		}
 	}
 	return s
-}
-
-func begins(c topologies.Change) bool {
-	return c.Action == topologies.Start || c.Action == topologies.Restart
 }
 
 // noteNotRunning tells each deployed topology of s which of its components keep the node from being ready.

@@ -12,7 +12,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/adminserver/internal/console"
 	"github.com/sluicehq/sluice/runtime/internal/balance"
 	"github.com/sluicehq/sluice/runtime/internal/dlq"
-	"github.com/sluicehq/sluice/runtime/internal/link"
+	linksession "github.com/sluicehq/sluice/runtime/internal/link/session"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/runtime/internal/security/httpauth"
 	"github.com/sluicehq/sluice/runtime/internal/tier/peer"
@@ -106,9 +106,9 @@ func (s *Server) routes() http.Handler {
 // peerRoutes is the API as other nodes see it.
 func (s *Server) peerRoutes() http.Handler {
 	onlyForNodes := map[string]http.HandlerFunc{
-		link.PeerPath: withBody(s.o.Links.ServePeer, concludeLink),
-		peer.Path:     withBody(s.o.Tier.ServePeer, concludeTier),
-		dlq.PeerPath:  s.dlqForPeer,
+		linksession.PeerPath: withBody(s.o.Links.ServePeer, concludeLink),
+		peer.Path:            withBody(s.o.Tier.ServePeer, concludeTier),
+		dlq.PeerPath:         s.dlqForPeer,
 
 		balance.ReportPath:   withBody(s.o.Balancer.ServeReport, concludeBalance),
 		balance.DiskMovePath: withBody(s.o.Balancer.ServeDiskMove, concludeBalance),

@@ -20,9 +20,6 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/link/session"
 )
 
-// PeerPath is the route of ServePeer.
-const PeerPath = session.PeerPath
-
 // ServePeer answers another node, or this one.
 func (s *Service) ServePeer(ctx context.Context, q session.PeerRequest) (report session.PeerReport, err error) {
 	if !s.running() {

@@ -117,7 +117,7 @@ func (v *Verdict) checkRejections(before, now Snapshot, plan topologies.Plan, el
 	had, has := sourcesByPart(before), sourcesByPart(now)
 	for _, c := range plan.Changes {
 		is, runs := has[c.Part()]
-		if !runs || c.Category != kinds.Source || !begins(c) {
+		if !runs || c.Category != kinds.Source || !Begins(c) {
 			continue
 		}
 		was, ran := had[c.Before()]

@@ -89,7 +89,7 @@ func (v *Verdict) checkComponent(before, now Snapshot, c topologies.Change, agen
 	was, wasDown := before.NotRunning[c.Before()]
 	switch {
 	case !down:
-	case !begins(c) && (wasDown || !agentChanged):
+	case !Begins(c) && (wasDown || !agentChanged):
 		v.Unrelated = append(v.Unrelated, is)
 	case wasDown && fails(is) && sameReason(was.Reason, is.Reason):
 		v.AsBefore = append(v.AsBefore, is)
@@ -128,7 +128,8 @@ const Recent = 10 * time.Minute
 
 const ifIntended = "and if that is intended, deploy with --no-wait"
 
-func begins(c topologies.Change) bool {
+// Begins reports whether c starts a component, for the first time or again.
+func Begins(c topologies.Change) bool {
 	return c.Action == topologies.Start || c.Action == topologies.Restart
 }
 

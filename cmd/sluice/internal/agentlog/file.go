@@ -13,6 +13,7 @@ import (
 	"gopkg.in/natefinch/lumberjack.v2"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/agentlog/log4j"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/internal/text/plural"
 )
@@ -55,7 +56,7 @@ func (f *file) Write(line []byte) (int, error) {
 		return len(line), nil
 	}
 	if f.missed == 0 {
-		say(f.warnings, "warning: cannot write the log %s: %v; the agent goes on, and tries again with each line", f.Path, err)
+		cli.SayRedacted(f.warnings, "warning: cannot write the log %s: %v; the agent goes on, and tries again with each line", f.Path, err)
 	}
 	f.missed++
 	return len(line), nil
@@ -105,7 +106,7 @@ func (f *file) reopen(bytes int, now time.Time) error {
 	case f.due(info, bytes, now):
 		if err := f.rotate(); err != nil {
 			f.retryAt = now.Add(rotateRetry)
-			say(f.warnings, "warning: cannot rotate the log %s: %v; check the permissions of its directory", f.Path, err)
+			cli.SayRedacted(f.warnings, "warning: cannot rotate the log %s: %v; check the permissions of its directory", f.Path, err)
 		}
 	}
 	out, err := os.OpenFile(f.Path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o666)

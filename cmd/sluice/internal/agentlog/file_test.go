@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/agentlog/log4j"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/internal/task"
 )
 
@@ -46,7 +47,7 @@ func TestAgentsThatShareALogLoseNoLine(t *testing.T) {
 		agents.Start(func() {
 			f := newFile(dir, log4j.Rotation{MaxBytes: 500})
 			for range 500 {
-				say(f, "line")
+				cli.SayRedacted(f, "line")
 			}
 		})
 	}
@@ -72,15 +73,15 @@ func TestALogIsRotatedOnceInAPeriod(t *testing.T) {
 func TestALogFollowsLogrotateAndCountsWhatItMissed(t *testing.T) {
 	dir := t.TempDir()
 	f := newFile(dir, log4j.Rotation{})
-	say(f, "truncated")
+	cli.SayRedacted(f, "truncated")
 	must(t, os.Truncate(f.Path, 0))
-	say(f, "renamed")
+	cli.SayRedacted(f, "renamed")
 	must(t, os.Rename(f.Path, f.Path+".1"))
 	must(t, os.Mkdir(f.Path, 0o700))
-	say(f, "missed")
-	say(f, "missed")
+	cli.SayRedacted(f, "missed")
+	cli.SayRedacted(f, "missed")
 	must(t, os.Remove(f.Path))
-	say(f, "new")
+	cli.SayRedacted(f, "new")
 	const want = "\nwarning: 2 lines could not be written to this log\nnew\n|renamed\n"
 	if got := contents(t, dir); got != want || strings.Count(fmt.Sprint(f.warnings), "\n") != 1 {
 		t.Errorf("got %q and the warnings %q, want %q and one warning", got, f.warnings, want)

@@ -4,7 +4,6 @@ package agentlog
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"log/slog"
 	"os"
@@ -17,8 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/agentlog/log4j"
-	"github.com/sluicehq/sluice/internal/text/terminal"
-	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 )
 
 // maxEarlyBytes bounds what is kept for the files until they are known.
@@ -82,10 +80,10 @@ func (o *Output) Open(options Options) {
 		}
 	}
 	for _, f := range files {
-		say(o, "log: %s", f.Path)
+		cli.SayRedacted(o, "log: %s", f.Path)
 	}
 	for _, note := range notes {
-		say(o, "%s", note)
+		cli.SayRedacted(o, "%s", note)
 	}
 }
 
@@ -170,11 +168,6 @@ func (o *Output) LogExit(code int) {
 		level = slog.LevelError
 	}
 	slog.New(slog.NewMultiHandler(o.fileHandlers()...)).Log(context.Background(), level, "agent exiting", "code", code, "pid", os.Getpid())
-}
-
-// say prints one line that may quote the user's text.
-func say(w io.Writer, format string, args ...any) {
-	_, _ = fmt.Fprintln(w, terminal.Escape(topologies.Redact(fmt.Sprintf(format, args...))))
 }
 
 // eventPrefix begins the messages of a logger sink.

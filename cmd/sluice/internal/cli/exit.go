@@ -47,8 +47,8 @@ func (e *ExitError) Error() string {
 func (e *ExitError) Unwrap() error { return e.Err }
 
 func IsQuiet(err error) bool {
-	var e *ExitError
-	return errors.As(err, &e) && e.Err == nil
+	e, ok := errors.AsType[*ExitError](err)
+	return ok && e.Err == nil
 }
 
 // FileText is the text of a file for a snippet; nil when it cannot be read.

@@ -92,6 +92,11 @@ func Report(w io.Writer, form string, value any, format string, args ...any) err
 	return err
 }
 
+// SayRedacted is Say for a line that may quote the user's text, and so a password.
+func SayRedacted(w io.Writer, format string, args ...any) {
+	Say(w, "%s", topologies.Redact(fmt.Sprintf(format, args...)))
+}
+
 // Say writes one line, escaped for a terminal. A failed write does not fail the command.
 func Say(w io.Writer, format string, args ...any) {
 	_, _ = fmt.Fprintln(w, terminal.Escape(fmt.Sprintf(format, args...)))

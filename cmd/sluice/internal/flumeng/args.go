@@ -222,7 +222,7 @@ func (r *rewriter) ignore(word string) {
 	if r.strict {
 		r.out = append(r.out, word)
 	} else if strings.TrimSpace(word) != "" {
-		say(r.notes, "warning: the argument %q is ignored, as in Flume: it is neither an option nor the value of one", word)
+		cli.SayRedacted(r.notes, "warning: the argument %q is ignored, as in Flume: it is neither an option nor the value of one", word)
 	}
 }
 

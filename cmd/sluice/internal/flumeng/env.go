@@ -25,9 +25,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/agentlog"
-	"github.com/sluicehq/sluice/internal/text/terminal"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/internal/text/textfile"
-	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
@@ -68,7 +67,7 @@ func runEnv(ctx context.Context, confDir string, allowExec bool, notes io.Writer
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR), err == nil && !info.Mode().IsRegular():
 		return "", nil
 	case !allowExec:
-		say(notes, "note: %s is not run without --allow-exec", path)
+		cli.SayRedacted(notes, "note: %s is not run without --allow-exec", path)
 		return "", nil
 	}
 	dump, err := source(ctx, path, notes)
@@ -76,16 +75,16 @@ func runEnv(ctx context.Context, confDir string, allowExec bool, notes io.Writer
 	case ctx.Err() != nil:
 		return "", ctx.Err()
 	case errors.Is(err, exec.ErrNotFound):
-		say(notes, "warning: %s is not run, as there is no bash; set its variables before you start sluice, and pass its -D options as flags", path)
+		cli.SayRedacted(notes, "warning: %s is not run, as there is no bash; set its variables before you start sluice, and pass its -D options as flags", path)
 		return "", nil
 	case err != nil:
-		say(notes, "warning: %s failed, and none of its settings apply: %v; correct or remove it", path, err)
+		cli.SayRedacted(notes, "warning: %s failed, and none of its settings apply: %v; correct or remove it", path, err)
 		return "", nil
 	}
 	// Relative paths must stay where they are: one may hold the store.
 	if here, err := os.Stat("."); err == nil {
 		if there, err := os.Stat(dump[1]); err == nil && !os.SameFile(here, there) {
-			say(notes, "warning: %s changes to %s, and sluice does not follow; start it there if relative paths depend on that", path, dump[1])
+			cli.SayRedacted(notes, "warning: %s changes to %s, and sluice does not follow; start it there if relative paths depend on that", path, dump[1])
 		}
 	}
 	inherited := os.Getenv("JAVA_OPTS")
@@ -125,7 +124,7 @@ func source(ctx context.Context, path string, notes io.Writer) ([]string, error)
 		bash.Stderr = log.Stderr()
 	}
 	bash.WaitDelay = 200 * time.Millisecond // a process that the script left running may hold the pipes
-	say(notes, "environment: %s", path)
+	cli.SayRedacted(notes, "environment: %s", path)
 	if err := bash.Run(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
@@ -165,11 +164,6 @@ func adopt(umask string, variables []string) error {
 	return errors.Join(errs...)
 }
 
-// say prints one line that may quote the user's text.
-func say(w io.Writer, format string, args ...any) {
-	_, _ = fmt.Fprintln(w, terminal.Escape(topologies.Redact(fmt.Sprintf(format, args...))))
-}
-
 // OptsFiles are the places of flume.opts, in Flume's order.
 func OptsFiles(confDir string) []string {
 	files := []string{"/etc/flume/flume.opts"}
@@ -189,14 +183,14 @@ func ApplyOpts(flags *pflag.FlagSet, files []string, notes io.Writer) {
 	}
 	settings, err := clientprops.ReadFile(files[i], "")
 	if err != nil {
-		say(notes, "warning: %s is ignored: %v", files[i], err)
+		cli.SayRedacted(notes, "warning: %s is ignored: %v", files[i], err)
 		return
 	}
-	say(notes, "options: %s", files[i])
+	cli.SayRedacted(notes, "options: %s", files[i])
 	located := slices.ContainsFunc(locationFlags, flags.Changed)
 	for _, s := range settings {
 		if err := applyOpt(flags, s.Name, s.Value, located); err != nil {
-			say(notes, "warning: %s: %q is ignored: %v", files[i], s.Name, err)
+			cli.SayRedacted(notes, "warning: %s: %q is ignored: %v", files[i], s.Name, err)
 		}
 	}
 }

@@ -46,7 +46,7 @@ func noteInherited(javaOpts string, properties map[string]string, notes io.Write
 	for _, pair := range definesOf(javaOpts) {
 		name, _, _ := strings.Cut(pair, "=")
 		if _, set := properties[name]; !set && (strings.HasPrefix(name, "flume.") || name == "user.timezone" || name == "user.home") {
-			say(notes, "note: -D%s in the inherited JAVA_OPTS does not apply, as in flume-ng; pass it as a flag, or in flume-env.sh or FLUME_JAVA_OPTS", name)
+			cli.SayRedacted(notes, "note: -D%s in the inherited JAVA_OPTS does not apply, as in flume-ng; pass it as a flag, or in flume-env.sh or FLUME_JAVA_OPTS", name)
 			return
 		}
 	}
@@ -73,7 +73,7 @@ func Apply(properties map[string]string, notes io.Writer) error {
 		time.Local = zone
 	}
 	if charset, err := charsets.Lookup(properties["file.encoding"]); err != nil {
-		say(notes, "warning: -Dfile.encoding is ignored: %v", err)
+		cli.SayRedacted(notes, "warning: -Dfile.encoding is ignored: %v", err)
 	} else {
 		charsets.SetDefault(charset)
 	}
@@ -94,14 +94,14 @@ func defaultZone(property, tz string, notes io.Writer) *time.Location {
 		if err == nil {
 			return zone
 		}
-		say(notes, "warning: -Duser.timezone is ignored, as in Java: %v", err)
+		cli.SayRedacted(notes, "warning: -Duser.timezone is ignored, as in Java: %v", err)
 	}
 	if tz == "" {
 		return nil
 	}
 	zone, err := javalib.ZoneFromTZ(tz)
 	if err != nil {
-		say(notes, "warning: times are in UTC, as in Java, because of TZ: %v", err)
+		cli.SayRedacted(notes, "warning: times are in UTC, as in Java, because of TZ: %v", err)
 		return time.UTC
 	}
 	return zone
@@ -149,12 +149,12 @@ func noteIgnored(properties map[string]string, notes io.Writer) {
 			continue
 		}
 		if i := slices.IndexFunc(names, func(name string) bool { return strings.HasPrefix(name, p.prefix) }); i >= 0 {
-			say(notes, "note: -D%s has no effect on sluice's own components: %s", names[i], p.instead)
+			cli.SayRedacted(notes, "note: -D%s has no effect on sluice's own components: %s", names[i], p.instead)
 		}
 	}
 	_, appender, _ := strings.Cut(properties["flume.root.logger"], ",")
 	if appender = strings.TrimSpace(appender); !writesFiles && !strings.EqualFold(cmp.Or(appender, "console"), "console") {
-		say(notes, "note: %s in -Dflume.root.logger has no effect: %s", appender, toStderr)
+		cli.SayRedacted(notes, "note: %s in -Dflume.root.logger has no effect: %s", appender, toStderr)
 	}
 }
 
@@ -169,7 +169,7 @@ func applyLanguage(properties map[string]string, notes io.Writer) {
 	}
 	names, err := javalib.LookupLocale(language, cmp.Or(properties["user.country.format"], properties["user.country"]))
 	if err != nil {
-		say(notes, "warning: -Duser.language is ignored: %v", err)
+		cli.SayRedacted(notes, "warning: -Duser.language is ignored: %v", err)
 		return
 	}
 	javalib.SetDefaultLocale(names)
@@ -190,7 +190,7 @@ func WarnLocale(t *topologies.Topology, properties map[string]string, notes io.W
 	for _, a := range t.Agents {
 		for _, c := range a.Sinks {
 			if escape := firstNameEscape(&c); escape != "" {
-				say(notes, "warning: the locale %s has no effect: %s of sink %s is written in English; for the same paths as Flume's, pass -Duser.language=%s", locale, escape, c.Name, language)
+				cli.SayRedacted(notes, "warning: the locale %s has no effect: %s of sink %s is written in English; for the same paths as Flume's, pass -Duser.language=%s", locale, escape, c.Name, language)
 			}
 		}
 	}

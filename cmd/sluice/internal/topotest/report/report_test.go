@@ -70,7 +70,7 @@ func reportWritten[T any](t *testing.T, write func(io.Writer, *T) error, v *T) s
 // SLUICE_ACCEPT=1 rewrites the files.
 func TestEachFormatMatchesItsGoldenFile(t *testing.T) {
 	for name, got := range map[string]string{
-		"run.txt":      reportWritten(t, WriteText, reportRun()),
+		"run.txt":      reportWritten(t, writeText, reportRun()),
 		"run.json":     reportWritten(t, WriteJSON, reportRun()),
 		"run.xml":      reportWritten(t, WriteJUnit, reportRun()),
 		"timeline.svg": reportWritten(t, WriteSVG, new(reportFaultTest())),
@@ -96,8 +96,8 @@ func TestTextWrittenPieceByPieceIsTheSame(t *testing.T) {
 			got += reportWritten(t, WriteTestText, &test)
 		}
 	}
-	if got += reportWritten(t, WriteSummaryText, r); got != reportWritten(t, WriteText, r) {
-		t.Errorf("the pieces differ from WriteText:\n%s", got)
+	if got += reportWritten(t, WriteSummaryText, r); got != reportWritten(t, writeText, r) {
+		t.Errorf("the pieces differ from writeText:\n%s", got)
 	}
 }
 
@@ -127,7 +127,7 @@ func TestHostileTextStaysText(t *testing.T) {
 		Timeline: &Timeline{Interval: time.Second, Faults: []FaultSpan{{Kind: s, Target: s}}},
 	}
 	r := &Run{Files: []File{{Path: s, Topology: s, Errors: failures, Tests: []Test{test, {Name: s, Status: Skipped, Notes: []string{s}}}}}}
-	text, doc := reportWritten(t, WriteText, r), reportWritten(t, WriteJSON, r)
+	text, doc := reportWritten(t, writeText, r), reportWritten(t, WriteJSON, r)
 	junit, svg := reportWritten(t, WriteJUnit, r), reportWritten(t, WriteSVG, &test)
 	for _, out := range []string{text, doc, junit, svg} {
 		if !utf8.ValidString(out) || strings.ContainsAny(out, "\x00\x1b\r\u009b\u202e") {
@@ -182,4 +182,18 @@ func TestALongActorPathKeepsItsEnd(t *testing.T) {
 	if got, want := (lane{name: "fail-sink agent/a1/sink/k1 100%"}).label(), "fail-sink …/k1 100%"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
+}
+
+// writeText writes the whole run at once.
+func writeText(w io.Writer, r *Run) error {
+	var b strings.Builder
+	for i := range r.Files {
+		f := &r.Files[i]
+		b.WriteString(fileText(f))
+		for j := range f.Tests {
+			b.WriteString(testText(&f.Tests[j]))
+		}
+	}
+	_, err := io.WriteString(w, b.String()+summaryText(r))
+	return err
 }

@@ -15,21 +15,6 @@ import (
 // faultsListedMax is how many faults the text names; JSON and the timeline have all.
 const faultsListedMax = 8
 
-// WriteText writes the whole run for a terminal. To show results as they come, call
-// WriteFileText, WriteTestText and WriteSummaryText instead.
-func WriteText(w io.Writer, r *Run) error {
-	var b strings.Builder
-	for i := range r.Files {
-		f := &r.Files[i]
-		b.WriteString(fileText(f))
-		for j := range f.Tests {
-			b.WriteString(testText(&f.Tests[j]))
-		}
-	}
-	_, err := io.WriteString(w, b.String()+summaryText(r))
-	return err
-}
-
 // WriteFileText writes the heading of f and its errors, without its tests.
 func WriteFileText(w io.Writer, f *File) error {
 	_, err := io.WriteString(w, fileText(f))
