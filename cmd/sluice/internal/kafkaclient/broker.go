@@ -152,7 +152,7 @@ func (f *BrokerFlags) Read(cmd *cobra.Command, side clientprops.Side) (*clientpr
 	if err != nil {
 		return nil, &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}
-	for _, r := range append(remarks, f.remarks(c)...) {
+	for _, r := range append(remarks, f.warnings(c)...) {
 		fmt.Fprintln(cmd.ErrOrStderr(), "warning:", r)
 	}
 	return c, nil

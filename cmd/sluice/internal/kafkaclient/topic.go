@@ -47,10 +47,10 @@ func CreateTopics(cmd *cobra.Command, broker *BrokerFlags, form string, names []
 			o.Did(map[string]any{"topic": a.Topic, "id": TopicID(a.ID), "partitions": a.NumPartitions, "replicas": a.ReplicationFactor},
 				"%s %s: %s, %s", a.Topic, done, plural.Count(a.NumPartitions, "partition"), plural.Count(a.ReplicationFactor, "replica"))
 			if a.ReplicationFactor == 2 && !dry {
-				RemarkTwoReplicas(ctx, client, cmd.ErrOrStderr(), a.Topic)
+				NoteTwoReplicas(ctx, client, cmd.ErrOrStderr(), a.Topic)
 			}
 		}
-		RemarkNoEffect(cmd.ErrOrStderr(), "topics", configs)
+		WarnNoEffect(cmd.ErrOrStderr(), "topics", configs)
 		return o.End()
 	})
 }

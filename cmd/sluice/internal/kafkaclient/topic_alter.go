@@ -47,7 +47,7 @@ func AlterTopics(cmd *cobra.Command, broker *BrokerFlags, form string, names, se
 			}
 			o.Did(map[string]any{"topic": a.Name}, "%s %s", a.Name, done)
 		}
-		RemarkNoEffect(cmd.ErrOrStderr(), "topics", values)
+		WarnNoEffect(cmd.ErrOrStderr(), "topics", values)
 		return o.End()
 	})
 }
@@ -162,12 +162,12 @@ func ScalePartitions(cmd *cobra.Command, broker *BrokerFlags, form, topic string
 	})
 }
 
-// RemarkNoEffect says which of the configs that were set have no effect.
-func RemarkNoEffect(w io.Writer, entityType string, set map[string]*string) {
+// WarnNoEffect says which of the configs that were set have no effect.
+func WarnNoEffect(w io.Writer, entityType string, set map[string]*string) {
 	table := map[string]configs.Table{"topics": configs.Topic, "brokers": configs.Broker, "groups": configs.Group}[entityType]
 	for _, name := range slices.Sorted(maps.Keys(set)) {
-		if remark := table.Warning(name); remark != "" {
-			_, _ = fmt.Fprintln(w, "warning:", remark)
+		if warning := table.Warning(name); warning != "" {
+			_, _ = fmt.Fprintln(w, "warning:", warning)
 		}
 	}
 }

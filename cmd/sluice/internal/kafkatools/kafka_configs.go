@@ -86,7 +86,7 @@ func newKafkaConfigs() *cobra.Command {
 			}
 			if err == nil {
 				fmt.Fprintf(k.out, "Completed updating %s.\n", terminal.Escape(of.String()))
-				kafkaclient.RemarkNoEffect(cmd.ErrOrStderr(), k.kind, added)
+				kafkaclient.WarnNoEffect(cmd.ErrOrStderr(), k.kind, added)
 			}
 			return err
 		})

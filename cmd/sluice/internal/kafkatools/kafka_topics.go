@@ -93,7 +93,7 @@ func newKafkaTopics() *cobra.Command {
 			case "describe":
 				for _, t := range found {
 					if t.HasTwoReplicas() {
-						kafkaclient.RemarkTwoReplicas(ctx, cl, cmd.ErrOrStderr(), t.Name)
+						kafkaclient.NoteTwoReplicas(ctx, cl, cmd.ErrOrStderr(), t.Name)
 					}
 				}
 				return kafkaDescribe(ctx, cmd, c, found)
@@ -159,8 +159,8 @@ func kafkaCreate(ctx context.Context, cl *kgo.Client, w, remarks io.Writer, topi
 		return err
 	}
 	fmt.Fprintf(w, "Created topic %s.\n", topic.Name)
-	kafkaclient.RemarkTwoReplicas(ctx, cl, remarks, topic.Name)
-	kafkaclient.RemarkNoEffect(remarks, "topics", topic.Configs)
+	kafkaclient.NoteTwoReplicas(ctx, cl, remarks, topic.Name)
+	kafkaclient.WarnNoEffect(remarks, "topics", topic.Configs)
 	return nil
 }
 

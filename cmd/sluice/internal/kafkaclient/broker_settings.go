@@ -6,6 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/kafka/fetchguard"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
@@ -22,48 +26,58 @@ func (f *BrokerFlags) Override(flag, property, value string) {
 }
 
 // overridden describes the settings of the user that lose to a flag.
-func (f *BrokerFlags) overridden(settings []clientprops.Setting) (remarks []string) {
+func (f *BrokerFlags) overridden(settings []clientprops.Setting) (warnings []string) {
 	last := map[string]string{}
 	for _, s := range settings {
 		last[s.Name] = strings.TrimSpace(s.Value)
 	}
 	for _, o := range f.overrides {
 		if value, given := last[o.Name]; given && value != o.Value {
-			remarks = append(remarks, fmt.Sprintf("--%s overrides %s=%s", o.flag, o.Name, value))
+			warnings = append(warnings, fmt.Sprintf("--%s overrides %s=%s", o.flag, o.Name, value))
 		}
 	}
-	return remarks
+	return warnings
 }
 
 // adminSettings leaves out what only producers or consumers read: one file often serves
 // all three, and those settings cannot change what an administrative tool does.
-func adminSettings(settings []clientprops.Setting) (kept []clientprops.Setting, remarks []string) {
+func adminSettings(settings []clientprops.Setting) (kept []clientprops.Setting, warnings []string) {
 	producer, consumer := clientprops.Names(clientprops.Producer), clientprops.Names(clientprops.Consumer)
 	for _, s := range settings {
 		switch {
 		case s.Name == "retries":
-			remarks = append(remarks, "retries is accepted but has no effect: default.api.timeout.ms bounds the attempts")
+			warnings = append(warnings, "retries is accepted but has no effect: default.api.timeout.ms bounds the attempts")
 		case s.Name == "default.api.timeout.ms", slices.Contains(producer, s.Name) == slices.Contains(consumer, s.Name):
 			kept = append(kept, s)
 		}
 	}
-	return kept, remarks
+	return kept, warnings
 }
 
-// remarks are the warnings about c's settings. Kafka's tools name every one that has no effect.
-func (f *BrokerFlags) remarks(c *clientprops.Client) []string {
+// warnings are those about c's settings. Kafka's tools name every one that has no effect.
+func (f *BrokerFlags) warnings(c *clientprops.Client) []string {
 	switch {
 	case !f.Waits && f.asking:
 		return nil
 	case !f.Waits:
 		return c.Remarks
 	}
-	remarks := slices.Clone(c.Remarks)
+	warnings := slices.Clone(c.Remarks)
 	for _, name := range slices.Sorted(maps.Keys(c.QuietRemarks)) {
 		// The formats of stores and the version of TLS are detected, which serves the same end.
 		if applied := strings.HasPrefix(name, "ssl.") || f.asking && name == "default.api.timeout.ms"; !applied {
-			remarks = append(remarks, c.QuietRemarks[name])
+			warnings = append(warnings, c.QuietRemarks[name])
 		}
 	}
-	return remarks
+	return warnings
+}
+
+// SkipBrokenBatches has the clients made of c pass over broken batches, with a
+// warning on stderr.
+func SkipBrokenBatches(cmd *cobra.Command, c *clientprops.Client) (err error) {
+	guard := fetchguard.New(func(s fetchguard.Skipped) { _, _ = fmt.Fprintln(cmd.ErrOrStderr(), "warning:", s) })
+	if c.Options, err = guard.Options(c.Options); err != nil {
+		return &cli.ExitError{Code: cli.ExitConfig, Err: err}
+	}
+	return nil
 }
