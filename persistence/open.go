@@ -87,6 +87,13 @@ func (rc *opening) run() (err error) {
 			return err
 		}
 	}
+	// A repair may bring back state of any age from the segments, which the next Open must migrate.
+	// It says so only here, where a full disk has had its reserve released.
+	if rc.repair != nil {
+		if err := rc.dir.WriteFormat(0); err != nil {
+			return err
+		}
+	}
 	if err := rc.witness.Start(w); err != nil {
 		return err
 	}
@@ -134,14 +141,12 @@ func (rc *opening) run() (err error) {
 	return rc.repair.KeepAside(rc.dir)
 }
 
-// checkFormat refuses a format that this program does not know, and writes that of a new or repaired store.
+// checkFormat refuses a format that this program does not know, and writes that of a new store.
 func (rc *opening) checkFormat(old bool) error {
 	switch err := rc.dir.CheckFormat(old); {
 	case err != nil && !rc.repair.Accepts(err):
 		return err
-	case rc.repair != nil: // it may bring back state of any age from the segments; the next Open migrates that
-		return rc.dir.WriteFormat(0)
-	case !old:
+	case !old && rc.repair == nil:
 		return rc.dir.WriteFormat(len(rc.migrationSteps()))
 	}
 	return nil
