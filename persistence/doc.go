@@ -42,4 +42,6 @@
 // The first three are held while waiting for a commit, so the committer must never take them.
 //
 // FORMAT.md describes every key and every byte.
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package persistence

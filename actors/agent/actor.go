@@ -3,6 +3,8 @@
 //
 // [Agent] makes one change at a time. Its builder starts components and its stopper ends them.
 // [Components] holds those that run, and [Reporter] reads their counts.
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package agent
 
 import (

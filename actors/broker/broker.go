@@ -2,6 +2,8 @@
 // that the metadata puts on this node, and the coordinators of groups and
 // transactions. Nobody orders it to start a partition: it follows the metadata,
 // and makes itself look like it.
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package broker
 
 import (

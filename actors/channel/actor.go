@@ -5,6 +5,8 @@
 // itself, together with its checkpoint and with the logs of other channels, and
 // then tells the channel that the batch is stored. The channel keeps the order,
 // hands out leases to its sinks and writes down what they have settled.
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package channel
 
 import (

@@ -2,6 +2,8 @@
 // their partitions are, configs, quotas, features, deployed topologies. All of
 // it is an Image; every change of it is one batch in a log of its own, and an
 // Image is what the log amounts to up to some offset.
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package controller
 
 import (

@@ -11,4 +11,6 @@
 // in consumer*.go and migrate.go, share groups in share*.go, streams groups in
 // streams*.go and internal/streams, offsets in offset*.go.
 // The actor only carries inputs in and outputs out.
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package group

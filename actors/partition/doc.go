@@ -30,4 +30,6 @@
 //	members.Tracker     who is in sync
 //	members.Reassigner  changes of the members and the leader
 //	members.Throttler   what followers that catch up are sent
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package partition

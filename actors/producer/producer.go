@@ -2,6 +2,8 @@
 // produces, and each Kafka sink that writes to its own cluster, has one actor. It
 // keeps the client's batches in order, and asks the transaction coordinator
 // before the first batch of a transaction reaches a partition.
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package producer
 
 import (

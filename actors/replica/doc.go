@@ -25,4 +25,6 @@
 //
 // A node's Exchange carries the messages of all its members. It batches them for each peer (peer.go,
 // wire.go), rations ticks and wake-ups (roster.go), and detects stale stores (lineage.go).
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package replica

@@ -5,4 +5,6 @@
 // What has become of each record is decided in Partition, a step function. The
 // actor reads logs in goroutines, keeps the sessions of members, and has every
 // change kept by the group's coordinator (actors/group) before it answers.
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package share

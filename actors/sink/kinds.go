@@ -1,5 +1,7 @@
 // Package sink is the actor that takes records out of a channel and delivers them. What a kind of
 // sink implements is in package api; builtin lists sluice's own.
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package sink
 
 import (

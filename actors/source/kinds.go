@@ -1,5 +1,7 @@
 // Package source is the actor that brings records in: it runs a source and puts what that reads
 // into channels. What a kind of source implements is in package api; builtin lists sluice's own.
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package source
 
 import (

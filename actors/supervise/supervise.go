@@ -2,6 +2,8 @@
 // anew, later and later, and after too many times in a row it is left FAILED
 // for everybody to see. It builds the Props of every actor of ours, keeps the
 // stack of a panic, and knows the state of every part of a node.
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package supervise
 
 import (

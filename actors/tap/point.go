@@ -1,5 +1,7 @@
 // Package tap samples the events that pass an agent's components. The flow's goroutines only copy
 // a bounded sample into a queue; each tap's own goroutine filters it and keeps it for the client.
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package tap
 
 import (

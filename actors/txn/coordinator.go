@@ -12,6 +12,8 @@
 //
 // Nothing changes before the log has it: a change waits as pending, and whoever
 // asks meanwhile is told CONCURRENT_TRANSACTIONS, upon which clients ask again.
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package txn
 
 import (

@@ -1,5 +1,4 @@
-// Package storedir finds and recognizes a store's directories without opening the store, so that
-// settings and clients need not link it.
+// Package storedir follows pointers to a store's directory, for clients that do not link the store.
 package storedir
 
 import (

@@ -2,6 +2,8 @@
 // what a sink has taken, what is settled. It is a plain struct without clock,
 // goroutine or disk: batches that are in the channel's log go in, leases and
 // the cursor to be written come out.
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package channelstate
 
 import (

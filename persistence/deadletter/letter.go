@@ -3,6 +3,8 @@
 // A [Queue] is one file with a line of JSON per [Letter], which other programs may read. Its
 // component appends to it; a [Rewrite] removes or replaces letters by replacing the file. The
 // [Store] holds the queues of a data directory. persistence/FORMAT.md describes the lines.
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package deadletter
 
 import (

@@ -4,6 +4,8 @@
 // file. They only wrap the data keys of a [Cipher], which are random, belong to one data
 // directory and are stored in it. So a rotation rewrites one small file, and the old key
 // is not needed after it. FORMAT.md in the folder above describes every byte.
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package encryption
 
 import (

@@ -11,4 +11,6 @@
 //
 // After a restart the state is the snapshot that was stored last (Append,
 // Decode) and a Commit for every committed batch from Next on.
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package partitionlog

@@ -1,5 +1,7 @@
 // Package raftstate is a raft group's memory: raft.Storage over a log of the
 // store. The raft log is the partition's log; nothing is kept twice.
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package raftstate
 
 import (

@@ -1,6 +1,8 @@
 // Package segment keeps the bytes of large and of packed batches: append-only files per log
 // that hold self-describing frames. It knows nothing of Badger; FORMAT.md in
 // the folder above describes every byte.
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package segment
 
 import (

@@ -5,6 +5,8 @@
 // positions in another (leftbehind.go). A registry leads to the stores that the agent has had with
 // another --data, HOME or user (elsewhere.go), or under sluice serve (served.go). Package storeplace
 // says where stores lie.
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package agentstore
 
 import (

@@ -1,5 +1,7 @@
 // Package backup copies a node's data directory into one checksummed stream, and restores a
 // directory from it. docs/operate/backup.md describes the commands, persistence/FORMAT.md the format.
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package backup
 
 import (

@@ -12,4 +12,6 @@
 // order of the requests (writer.go). Nothing is allocated from a number that a
 // client sent before the bytes it speaks of are there and paid for (frame.go,
 // limits.go).
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package kafka

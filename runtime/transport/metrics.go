@@ -102,9 +102,7 @@ func (t *Transport) Figures() Figures {
 		f.Unsent[l] = t.figures.unsent[l].Load()
 	}
 	var trips map[int32]time.Duration
-	if w, ok := t.carrier.(interface {
-		roundTrips() map[int32]time.Duration
-	}); ok {
+	if w, ok := t.carrier.(*wired); ok {
 		trips = w.roundTrips()
 	}
 	for _, p := range *t.peers.Load() {

@@ -13,6 +13,8 @@
 // sent in it is taken any more: the senders' PIDs of it are dead.
 //
 // Where the link between two nodes is broken, a third one relays their frames.
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package transport
 
 import (

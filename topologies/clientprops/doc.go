@@ -6,4 +6,6 @@
 //
 // The names, defaults and meanings are those of Apache Kafka's ProducerConfig
 // and ConsumerConfig.
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package clientprops

@@ -181,3 +181,5 @@ func (s *kerberosSession) Challenge(challenge []byte) (done bool, response []byt
 	}
 	return false, response, nil
 }
+
+var _ kdcwait.Mechanism = kerberosMechanism{}

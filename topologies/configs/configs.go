@@ -1,6 +1,8 @@
 // Package configs holds the tables of Kafka's configs, by Kafka's own names:
 // those of topics, brokers and consumer groups. What describes a config, what
 // checks a value and what acts on it all read the same line.
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package configs
 
 import (

@@ -1,5 +1,7 @@
 // Package examples holds definitions that users copy. The binary carries them
 // all: its own commands run some, and users print others.
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package examples
 
 import "embed"

@@ -10,6 +10,8 @@
 // the result of the first phase as Flume's own classes gave it for testdata/edge, down to
 // the order of Java's hash tables. Every step reports a topologies.Fault; testdata/faults
 // holds files beside what is reported about them.
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package flume
 
 import (

@@ -3,6 +3,8 @@
 //
 // A [Finder] belongs to a node. Each load of a definition takes a resolver from it, which
 // turns class names into kinds; [Of] then tells a constructor which class to run, and how.
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package javaclass
 
 import (

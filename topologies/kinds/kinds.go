@@ -2,6 +2,8 @@
 // properties with type, default and meaning, and how far sluice supports it.
 // The reader of flume.conf, validate, explain, the JSON schema and the
 // components themselves all read these tables, so a default stands in one place.
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package kinds
 
 import "strings"

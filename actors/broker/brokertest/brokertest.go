@@ -1,4 +1,6 @@
 // Package brokertest starts a broker for tests of what stands in front of it.
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package brokertest
 
 import (

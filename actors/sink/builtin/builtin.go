@@ -1,5 +1,7 @@
 // Package builtin is the table of sluice's own sinks. It links all of them, so only what starts
 // a node, commands and tests import it.
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package builtin
 
 import (

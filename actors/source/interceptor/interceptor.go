@@ -1,5 +1,7 @@
 // Package interceptor holds the plain functions that a source runs over each
 // batch before its channels are chosen.
+//
+// Its names are exported for sluice's other folders. Only those in docs/reference/go-names.txt are promised.
 package interceptor
 
 import (

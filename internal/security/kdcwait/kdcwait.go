@@ -26,7 +26,7 @@ const (
 func Pending(client *kgo.Client) error {
 	mechanisms, _ := client.OptValue(kgo.SASL).([]sasl.Mechanism)
 	for _, mechanism := range mechanisms {
-		if kerberos, ok := mechanism.(interface{ WaitingForKDC() error }); ok {
+		if kerberos, ok := mechanism.(Mechanism); ok {
 			return kerberos.WaitingForKDC()
 		}
 	}
@@ -65,3 +65,6 @@ func Within(ctx context.Context, limit time.Duration, client *kgo.Client, reques
 	}
 	return Explain(client, err)
 }
+
+// Mechanism is a SASL mechanism that can say why it waits for a KDC.
+type Mechanism interface{ WaitingForKDC() error }

@@ -214,3 +214,5 @@ func (h levelFilter) WithAttrs(attrs []slog.Attr) slog.Handler {
 func (h levelFilter) WithGroup(name string) slog.Handler {
 	return levelFilter{h.Handler.WithGroup(name), h.file}
 }
+
+var _ cli.LogFiles = (*Output)(nil)

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/topologies/clientprops"
@@ -66,7 +67,7 @@ func WithJVM(cmd *cobra.Command) {
 func Java(cmd *cobra.Command, properties map[string]string) javaclass.Settings {
 	values := func(name string) []string {
 		if f := cmd.Flags().Lookup(name); f != nil {
-			return f.Value.(interface{ GetSlice() []string }).GetSlice()
+			return f.Value.(pflag.SliceValue).GetSlice()
 		}
 		return nil
 	}

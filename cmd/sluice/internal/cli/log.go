@@ -11,8 +11,13 @@ func NewLogger(w io.Writer, level string) *slog.Logger {
 	if err := l.UnmarshalText([]byte(level)); err != nil {
 		l = slog.LevelInfo
 	}
-	if files, ok := w.(interface{ Handler(slog.Level) slog.Handler }); ok { // an agent's, which have their own levels
+	if files, ok := w.(LogFiles); ok {
 		return slog.New(files.Handler(l))
 	}
 	return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: l}))
+}
+
+// LogFiles is an output whose files have their own levels, as an agent's have.
+type LogFiles interface {
+	Handler(slog.Level) slog.Handler
 }

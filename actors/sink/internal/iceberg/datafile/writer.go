@@ -156,7 +156,7 @@ func (n Namer) Time(name string) (created time.Time, own bool) {
 // PartitionKey is equal for the files of one spec and partition, whether they were just written
 // or come from a manifest, and also across a promotion of the source column.
 func PartitionKey(f iceberg.DataFile) string {
-	if listed, ok := f.(interface{ PartitionKey() string }); ok {
+	if listed, ok := f.(Keyed); ok {
 		return listed.PartitionKey()
 	}
 	key := strconv.AppendInt(nil, int64(f.SpecID()), 10)
@@ -314,3 +314,6 @@ func upperBytes(v []byte) []byte {
 	}
 	return nil
 }
+
+// Keyed is a data file that has its PartitionKey at hand, in place of the partition's values.
+type Keyed interface{ PartitionKey() string }

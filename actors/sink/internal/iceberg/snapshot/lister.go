@@ -42,6 +42,8 @@ func (f *listed) Count() int64         { return f.rows }
 func (f *listed) FileSizeBytes() int64 { return f.size }
 func (f *listed) PartitionKey() string { return f.partitionKey }
 
+var _ datafile.Keyed = (*listed)(nil)
+
 // AddedBy returns the id of the snapshot that added a file from a Lister, and 0 for any other.
 func AddedBy(f iceberg.DataFile) int64 {
 	if f, ok := f.(*listed); ok {
