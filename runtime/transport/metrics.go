@@ -102,7 +102,7 @@ func (t *Transport) Figures() Figures {
 		f.Unsent[l] = t.figures.unsent[l].Load()
 	}
 	var trips map[int32]time.Duration
-	if w, ok := t.carrier.(*wired); ok {
+	if w, ok := t.carrier.(roundTripMeter); ok {
 		trips = w.roundTrips()
 	}
 	for _, p := range *t.peers.Load() {
@@ -155,3 +155,10 @@ func (t *Transport) refuse(reason Reason, node int32, facts ...any) {
 		t.log.Warn("refused: "+reason.String(), append([]any{"from", brokerid.Of(node)}, facts...)...)
 	}
 }
+
+// roundTripMeter is a carrier over NATS: wired, or one that embeds it.
+type roundTripMeter interface {
+	roundTrips() map[int32]time.Duration
+}
+
+var _ roundTripMeter = (*wired)(nil)
