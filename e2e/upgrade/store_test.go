@@ -47,7 +47,7 @@ func (c storeCase) archive() string {
 func TestADataDirectoryOfTheReleaseOpensWhole(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	openStores(t, map[string]storeCase{
+	harness.ForAllReleases(t, openStores(map[string]storeCase{
 		"clean stop":            {},
 		"kill -9":               {kill: true},
 		"encrypted, clean stop": {encrypted: true},
@@ -56,7 +56,7 @@ func TestADataDirectoryOfTheReleaseOpensWhole(t *testing.T) {
 		"encrypted backup":      {encrypted: true, backup: true, kill: true},
 		"data disks":            {disks: true, kill: true},
 		"encrypted data disks":  {encrypted: true, disks: true},
-	})
+	}))
 }
 
 func TestADataDirectoryOfTheReleaseOpensWholeAfterAKillInEachMigrationStep(t *testing.T) {
@@ -65,15 +65,15 @@ func TestADataDirectoryOfTheReleaseOpensWholeAfterAKillInEachMigrationStep(t *te
 	if why := harness.WhyNoStrace(); why != "" {
 		t.Skip("skipped: ", why)
 	}
-	openStores(t, map[string]storeCase{
+	harness.ForEachRelease(t, openStores(map[string]storeCase{
 		"clean stop":           {interrupted: true},
 		"encrypted, kill -9":   {interrupted: true, encrypted: true, kill: true},
 		"encrypted data disks": {interrupted: true, encrypted: true, disks: true},
-	})
+	}))
 }
 
-func openStores(t *testing.T, cases map[string]storeCase) {
-	harness.ForEachRelease(t, func(t *testing.T, from harness.Release) {
+func openStores(cases map[string]storeCase) func(*testing.T, harness.Release) {
+	return func(t *testing.T, from harness.Release) {
 		for name, c := range cases {
 			if from.First && (c.encrypted || c.backup) || c.disks && from.Number < harness.FifthRelease {
 				continue
@@ -83,7 +83,7 @@ func openStores(t *testing.T, cases map[string]storeCase) {
 				openStore(t, from, c)
 			})
 		}
-	})
+	}
 }
 
 func openStore(t *testing.T, from harness.Release, c storeCase) {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/internal/durable"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
 // Release is a commit that .ci/released lists.
@@ -112,8 +113,17 @@ func mustListReleases(t *testing.T) []Release {
 	return list
 }
 
-// ForEachRelease runs test as a parallel subtest for the stored data of each release. One more, "live",
+// ForAllReleases runs test as a parallel subtest for the stored data of each release. One more, "live",
 // runs the last release: stored data has no running clients, and its files have lost their inodes.
+func ForAllReleases(t *testing.T, test func(*testing.T, Release)) {
+	t.Helper()
+	for _, r := range mustListReleases(t) {
+		r.run(t, r.name, test)
+	}
+	LastRelease(t).run(t, "live", test)
+}
+
+// ForEachRelease is ForAllReleases in .ci/full. Elsewhere it takes only the oldest data, and "live".
 func ForEachRelease(t *testing.T, test func(*testing.T, Release)) {
 	t.Helper()
 	ForEachReleaseFrom(t, 1, test)
@@ -123,7 +133,12 @@ func ForEachRelease(t *testing.T, test func(*testing.T, Release)) {
 func ForEachReleaseFrom(t *testing.T, number int, test func(*testing.T, Release)) {
 	t.Helper()
 	for _, r := range mustListReleases(t)[number-1:] {
-		r.run(t, r.name, test)
+		r.run(t, r.name, func(t *testing.T, r Release) {
+			if r.Number > number {
+				tier.Full(t)
+			}
+			test(t, r)
+		})
 	}
 	LastRelease(t).run(t, "live", test)
 }
