@@ -2,6 +2,7 @@ package daemon_test
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -45,6 +46,12 @@ func TestAnOutsideModule(t *testing.T) {
 			t.Errorf("want two examples to pass:\n%s", out)
 		}
 	})
+	t.Run("runs the examples of the last release, unchanged", func(t *testing.T) {
+		addReleasedExamples(t, filepath.Join(module, "released"))
+		if out := goTool(t, module, "test", "-vet=off", "-v", "./released"); strings.Count(out, "--- PASS: Example") != 3 {
+			t.Errorf("want three examples to pass:\n%s", out)
+		}
+	})
 	goTool(t, module, "build", "-o", "embedder", ".")
 	program := filepath.Join(module, "embedder")
 	t.Run("recovers from SIGKILL in a child that does not run main", func(t *testing.T) {
@@ -77,6 +84,30 @@ func outsideModule(t *testing.T) string {
 	const sluice = "github.com/sluicehq/sluice"
 	goTool(t, dir, "mod", "edit", "-module=example.com/embedder", "-require="+sluice+"@v0.0.0", "-replace="+sluice+"="+root)
 	return dir
+}
+
+// addReleasedExamples writes the examples of the last release into dir, as one package.
+func addReleasedExamples(t *testing.T, dir string) {
+	released, err := os.ReadFile("../../.ci/released")
+	if err := errors.Join(err, os.Mkdir(dir, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	commits := strings.Fields(string(released))
+	last := commits[len(commits)-1]
+	names, err := exec.Command("git", "ls-tree", "--full-name", "--name-only", last, "./", "../node/").Output()
+	if err != nil {
+		t.Skipf("skipped: needs the commit %s in Git's history: %v", last, err)
+	}
+	for name := range strings.FieldsSeq(string(names)) {
+		if base := filepath.Base(name); !strings.HasPrefix(base, "example") && base != "suites_test.go" {
+			continue
+		}
+		text, err := exec.Command("git", "show", last+":"+name).Output()
+		text = bytes.Replace(text, []byte("package node_test"), []byte("package daemon_test"), 1)
+		if err := errors.Join(err, os.WriteFile(filepath.Join(dir, strings.ReplaceAll(name, "/", "_")), text, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
 
 func goTool(t *testing.T, dir string, args ...string) string {
