@@ -607,6 +607,7 @@ export interface ClusterStatus {
   headless?: string;
   /** An actor of the answering node's broker that failed too often and is no longer restarted. */
   failed?: string;
+  clusterVersion?: number;
   /** How much of the metadata log this node has applied. */
   epoch: number;
   nodes: ClusterNode[] | null;
@@ -1296,6 +1297,7 @@ export interface LinkStatus {
   problems?: string[];
   notes?: string[];
   partitions?: LinkPartition[];
+  sourceRelease?: number;
   /** offsets of the topics promoted with `copyBack` that the source lacks; -1: unknown */
   copyBackLag?: number;
   /** when their group offsets were last copied to the source */
@@ -1943,6 +1945,7 @@ export interface ClusterNode {
   rack?: string;
   /** `alive`, `draining`, `fenced` or `gone`. */
   state: string;
+  release?: number;
   /** The answering node is in contact with it. */
   reached: boolean;
   /** It is being removed. */
@@ -2323,6 +2326,7 @@ export interface FleetHost {
   node?: string;
   address?: string;
   version?: string;
+  release?: number;
   lastSeen?: string;
   /** it runs its own files, and takes no deployments */
   local?: boolean;
@@ -2471,7 +2475,7 @@ export interface Disk {
   /** `ok`, `full`, `slow`, `read-only` or `offline` */
   state: string;
   reason?: string;
-  /** Of the volume, like `freeBytes`; 0 if the disk is offline, or its node runs an older release. */
+  /** Of the volume, like `freeBytes`; 0 if the disk is offline. */
   sizeBytes: number;
   freeBytes: number;
   /** By replicas. */
@@ -2620,7 +2624,7 @@ export interface ChannelStatus {
   takeSuccess: number;
   /** Transactions rolled back. */
   takeError: number;
-  javaCounters?: { [key: string]: { [key: string]: string } | null } | null;
+  javaCounters?: { [key: string]: { [key: string]: string } | null };
 }
 
 export interface SinkStatus {
