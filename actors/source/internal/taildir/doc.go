@@ -12,7 +12,7 @@
 //	progress       progress.go      the state of the files, for the status
 //	losses         loss.go          the report of lines that cannot be delivered
 //	fileSet        files.go         the followed files, their descriptors, and which need a turn
-//	copyFinder     copies.go        which file has the content of an ended stream
+//	copyFinder     copies.go        which file has the content of an ended stream; moved.go rules out look-alikes
 //	rotations      unseen.go        logs that were written and rotated while nobody looked
 //	backlogWriter  backlog_file.go  saving the backlog for the next start
 //	textReader     text.go          from bytes to events

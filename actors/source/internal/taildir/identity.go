@@ -147,7 +147,7 @@ func (cf *copyFinder) findRotated(ctx context.Context, s *storedStream) {
 	seen := max(s.mtime, e.identity.MTime)
 	var best identity
 	bestFit := fitsNot
-	for f := range cf.copiesOf(s, e.Size > int64(s.at[0].Pos)) {
+	for f := range cf.copiesOf(ctx, s, e.Size > int64(s.at[0].Pos)) {
 		// The file at that path has the next log, which may begin alike. Where copies are recognized,
 		// nothing says yet that another stream has that.
 		if f.path == s.path && cf.files.byPath[f.path] != nil && (f.id == s.id || cf.copies.recognized && e.Size <= int64(s.at[0].Pos)) {

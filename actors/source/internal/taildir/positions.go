@@ -413,7 +413,7 @@ func (ps *positions) wasReadRaw(f *tailFile) bool {
 	if f.gzip == nil || f.reset {
 		return false
 	}
-	for _, s := range slices.Concat(ps.storedOf(f), ps.renumbered(f)) {
+	for _, s := range slices.Concat(ps.storedOf(f), ps.renumbered(f), ps.rawStreamsLike(f)) {
 		if s.isIn(f) {
 			ps.backlog.end(s.name) // its unread bytes are no loss
 			return true

@@ -123,6 +123,10 @@ func (rc *recovery) keepOrForget(s *storedStream, hasCheckpoint bool) {
 }
 
 func (rc *recovery) recoverOrReport(ctx context.Context, s *storedStream, g *tailGroup) error {
+	if rc.finder.hasRawCopy(s) {
+		rc.backlog.end(s.name)
+		return nil
+	}
 	reached, err := rc.readCopies(ctx, s, g, int64(s.at[0].Pos))
 	if err == nil {
 		rc.losses.report(s, reached)
@@ -139,7 +143,7 @@ func (rc *recovery) readCopies(ctx context.Context, s *storedStream, g *tailGrou
 	id := rc.backlog.get(s.name).identity
 	// A copy with all known lines may be a backup of the live log, so the other rotated files are still tried.
 	enough := false
-	for c := range rc.finder.copiesOf(s, known > have) {
+	for c := range rc.finder.copiesOf(ctx, s, known > have) {
 		rotated := c.path != s.path && related(c.path, s.path)
 		if enough && !rotated {
 			continue

@@ -109,7 +109,7 @@ func (cf *copyFinder) hasMore(ctx context.Context, m found, s *storedStream) (bo
 
 // copiesOf yields the files that begin like s and may have been made from its file. Each is open meanwhile.
 // It repeats the search until two listings agree, since one can miss a file that is being renamed.
-func (cf *copyFinder) copiesOf(s *storedStream, unread bool) iter.Seq[*tailFile] {
+func (cf *copyFinder) copiesOf(ctx context.Context, s *storedStream, unread bool) iter.Seq[*tailFile] {
 	since := time.Unix(0, s.mtime)
 	if !unread && s.left.IsZero() { // the last run would have seen earlier lines
 		since = later(since, cf.downSince)
@@ -131,7 +131,7 @@ func (cf *copyFinder) copiesOf(s *storedStream, unread bool) iter.Seq[*tailFile]
 				if c == nil {
 					continue
 				}
-				more := yield(c)
+				more := cf.isLookAlike(ctx, c, s, unread) || yield(c)
 				c.close()
 				if !more {
 					return
@@ -206,11 +206,11 @@ func (cf *copyFinder) outlastsStop(ctx context.Context, s *storedStream) (found 
 	} else if m, ok := cf.files.inodes.find(filepath.Dir(s.path), s.id.Inode); ok {
 		found = s.isAt(m)
 	}
-	if found {
+	if found || cf.hasRawCopy(s) {
 		return true
 	}
 	id := cf.backlog.get(s.name).identity
-	for f := range cf.copiesOf(s, true) {
+	for f := range cf.copiesOf(ctx, s, true) {
 		if c, err := f.sample(ctx); err != nil || !c.contradicts(id) {
 			return true
 		}

@@ -235,8 +235,11 @@ func (t *taildir) identify(ctx context.Context, f *tailFile) error {
 	f.wholeLines = f.wholeLines || pos > 0
 	t.positions.resumeChecksum(f, s)
 	if s == nil && pos > 0 { // only a checkpoint tells later whether the file was rewritten
-		return t.emitter.sendPosition(ctx, f)
+		if err := t.emitter.sendPosition(ctx, f); err != nil {
+			return err
+		}
 	}
+	t.positions.dropReplaced(f)
 	return nil
 }
 

@@ -289,15 +289,7 @@ func TestALogResumesInACopyOfItsDirectoryOnTheSameDevice(t *testing.T) {
 	tl.write("a.log", textOf(numbered(0, 300)))
 	tl.start().wants(numbered(0, 300)...)
 	tl.stop()
-	dir := tl.dir
-	if taildir.BirthAt(dir) == 0 {
-		t.Skip("the file system has no creation times")
-	}
-	stopped := time.Now().UnixNano()
-	tl.eventually("the next tick of file times", func() bool { return taildir.BirthAt(t.TempDir()) > stopped })
-	aside := filepath.Join(t.TempDir(), "logs")
-	tl.do(os.Rename(dir, aside))
-	tl.do(os.CopyFS(dir, os.DirFS(aside)))
+	tl.moveDir()
 	tl.write("a.log", "three\n")
 	tl.start().wantsOnly("three")
 }
