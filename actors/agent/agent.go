@@ -112,11 +112,12 @@ func Start(ctx context.Context, env Env, a *topologies.Agent) (*Agent, error) {
 func (g *Agent) spawnSupervisor() error {
 	g.changing.Lock() // a supervisor that fails at once must not be rebuilt without a builder
 	defer g.changing.Unlock()
-	tree, path, starts := g.env.Tree, "agent/"+g.env.name, new(int)
+	name := "agent/" + g.env.name
+	tree, starts := g.env.Tree, new(int)
 	props := tree.Props("agent", supervise.Default, func() actor.Actor {
-		return &Actor{starts: starts, rebuild: func() { task.Go(tree.Owner(path), g.rebuild) }}
+		return &Actor{starts: starts, rebuild: func() { task.Go(tree.Owner(name), g.rebuild) }}
 	})
-	pid, err := tree.System().Root.WithGuardian(tree.Guardian()).SpawnNamed(props, path)
+	pid, err := tree.System().Root.WithGuardian(tree.Guardian()).SpawnNamed(props, name)
 	if err != nil {
 		return err
 	}

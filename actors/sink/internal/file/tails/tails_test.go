@@ -1,4 +1,4 @@
-package file
+package tails
 
 import (
 	"bytes"
@@ -22,7 +22,7 @@ func TestOnlyTheOldestTailsOfEarlierProcessesAreRemoved(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	pruneTails(dir, start)
+	prune(dir, start)
 	if got, _ := fs.Glob(os.DirFS(dir), "*"); !slices.Equal(got, []string{"a", "b", "own"}) {
 		t.Errorf("kept %q, want all but c", got)
 	}
@@ -33,7 +33,7 @@ func TestAnEncryptedNodeSavesATailAsEncryptedLines(t *testing.T) {
 	err := keys.Generate()
 	cipher, cipherErr := encryption.NewCipher(keys)
 	name, tail := filepath.Join(t.TempDir(), "tail"), strings.Repeat("an event\n", tailChunkBytes/8)
-	err = errors.Join(err, cipherErr, saveTailFile(name, cipher, strings.NewReader(tail), int64(len(tail))))
+	err = errors.Join(err, cipherErr, Save(name, cipher, strings.NewReader(tail), int64(len(tail))))
 	stored, _ := os.ReadFile(name)
 	var got []byte
 	for line := range bytes.Lines(stored) {
