@@ -121,7 +121,6 @@ func (u *upgradedNode) fill(released []string) {
 	if u.encrypted {
 		u.must(harness.Command(released, "encryption", "init", filepath.Join(u.dir, "keys")).Run())
 	}
-	// The log has its own folder: the source would take a sink's file in a subfolder for a rotated copy.
 	for _, dir := range append([]string{filepath.Join(u.dir, "logs")}, u.diskDirs...) {
 		u.must(os.Mkdir(dir, 0o700))
 	}

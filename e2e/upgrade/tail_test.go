@@ -105,7 +105,7 @@ func checkTailedLog(t *testing.T, from harness.Release) {
 		l.node.Wrap = slices.Concat(ownHome, released)
 		l.node.Start()
 		packed := l.write()
-		if from.Live { // a compressed file that was read as text is known only by its inode
+		if from.Live { // the stored data has no compressed log
 			l.compress("app.log", "app.log-1.gz")
 		}
 		copied := l.write()
