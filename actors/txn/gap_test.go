@@ -126,7 +126,7 @@ type powerCut struct {
 	producer                int64
 	epoch, version          int16
 	sequence                uint32
-	unasked                 atomic.Bool // the partition answers inquiries as an earlier release does
+	unasked                 atomic.Bool // commits are decided without a check by the partition, like those in the logs of earlier releases
 }
 
 func (s *powerCut) do(step string) {
@@ -189,7 +189,8 @@ func (s *powerCut) boot(id string) {
 	s.coordinator = startWith(s.t, s.coordinatorDir, options, 1000, func(e *txn.Env) {
 		e.Append = func(id partition.ID, a partition.Append) {
 			if a.Origin == producers.Inquiry && s.unasked.Load() {
-				a.Origin++ // one that this release does not know
+				a.Done(partition.Appended{Base: -1})
+				return
 			}
 			toData(id, a)
 		}

@@ -163,7 +163,7 @@ func TestNoTestSleepsOutsideABubble(t *testing.T) {
 // Protoactor is frozen and has traps, so few packages know it.
 func TestOnlyActorsKnowProtoactor(t *testing.T) {
 	sources(t, func(path string, file *ast.File, at func(ast.Node) token.Position) {
-		for _, may := range []string{"actors/", "internal/ask/", "runtime/transport/", "runtime/node/", "runtime/internal/servicetest/"} {
+		for _, may := range []string{"actors/", "internal/ask/", "internal/ask_test.go", "runtime/transport/", "runtime/node/", "runtime/internal/servicetest/"} {
 			if strings.HasPrefix(path, may) {
 				return
 			}

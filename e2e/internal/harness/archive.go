@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/klauspost/compress/zstd"
+	"github.com/sluicehq/sluice/internal/encoding/compression"
 	"golang.org/x/sys/unix"
 )
 
@@ -26,12 +26,10 @@ const (
 // pack writes dir to a tar file with zstd, without sockets and the messages of nodes.
 func pack(dir, archive string) error {
 	var out bytes.Buffer
-	z, err := zstd.NewWriter(&out, zstd.WithEncoderLevel(zstd.SpeedBestCompression))
-	if err != nil {
-		return err
-	}
+	best, _ := compression.ZstdLevel(19)
+	z := best.NewWriter(&out)
 	w := tar.NewWriter(z)
-	err = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || path == dir || entry.Type() == fs.ModeSocket || strings.HasSuffix(path, "stderr") {
 			return err
 		}
@@ -88,11 +86,11 @@ func unpack(archive, dir string) error {
 	if err != nil {
 		return err
 	}
-	z, err := zstd.NewReader(bytes.NewReader(packed), zstd.WithDecoderConcurrency(1))
+	z, err := compression.ZstdDecoder(128 << 20)(bytes.NewReader(packed))
 	if err != nil {
 		return err
 	}
-	defer z.Close()
+	defer func() { _ = z.Close() }()
 	for r := tar.NewReader(z); ; {
 		h, err := r.Next()
 		if errors.Is(err, io.EOF) {
