@@ -185,12 +185,13 @@ func TestALogIsTheOldOrTheNewOneWhereverItsCutIsKilled(t *testing.T) {
 					s := open(t, dir, withFaults(k), func(o *persistence.Options) { o.Fatal, o.SkipChild = func(error) {}, true })
 					s.CutKeysForTest(3)
 					r := openRaft(t, s, flush)
-					r.lead()
-					r.put(small, 20<<10, small, 30<<10)
-					r.lead()
-					r.put(small, 20<<10, small)
-					if _, _, err := s.Get([]byte{0x20}); err != nil { // all of it is in Badger
-						t.Fatal(err)
+					for _, term := range [][]int{{small, 20 << 10, small, 30 << 10}, {small, 20 << 10, small}} {
+						r.lead()
+						storeEntries(t, s)
+						for _, size := range term {
+							r.put(size)
+							storeEntries(t, s)
+						}
 					}
 					k.left.Store(step)
 					done = c.do(r) == nil
@@ -357,5 +358,14 @@ func TestALogBeginsAnewInsideOfABatch(t *testing.T) {
 			t.Errorf("%s: found %+v, %t, %v", flush, e, ok, err)
 		}
 		closeStore(t, s)
+	}
+}
+
+// storeEntries brings the entries that wait in memory into Badger. After each append, that gives each a key
+// of its own, where several would become one run.
+func storeEntries(t *testing.T, s *persistence.Store) {
+	t.Helper()
+	if _, _, err := s.Get([]byte{0x20}); err != nil {
+		t.Fatal(err)
 	}
 }

@@ -77,6 +77,9 @@ func TestASegmentGoesAfterItsEntries(t *testing.T) {
 	l := openLog(t, s, "a", persistence.LogOptions{})
 	for n := range 6 {
 		submit(t, s, appendOf(l, n, 60<<10, 1))
+		if err := s.CheckpointForTest(); err != nil { // a key for each batch: a run stays while one of its batches lives
+			t.Fatal(err)
+		}
 	}
 	first, err := firstEntry(l)
 	if err != nil {
