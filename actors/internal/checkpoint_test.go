@@ -12,7 +12,7 @@ import (
 func TestWhoseStateCounts(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	in := func(id string, began time.Duration, stateTopic string) checkpoint.Writer {
-		return checkpoint.Writer{lineage.Generation{ID: id, Began: now.Add(began)}, stateTopic}
+		return checkpoint.Writer{Generation: lineage.Generation{ID: id, Began: now.Add(began)}, StateTopic: stateTopic}
 	}
 	original, restored, restoredAgain := in("a", 0, "s"), in("b", time.Hour, "s"), in("c", 2*time.Hour, "s")
 	rereader := in("a", 0, "new")
@@ -58,7 +58,7 @@ func TestAHeaderThatCannotBeReadIsNotTakenForNone(t *testing.T) {
 
 func TestTheStateOfARunningCloneIsNotAdopted(t *testing.T) {
 	var none checkpoint.Stamp
-	w, now := checkpoint.Writer{lineage.Generation{ID: "a"}, "s"}, time.Unix(1e9, 0)
+	w, now := checkpoint.Writer{Generation: lineage.Generation{ID: "a"}, StateTopic: "s"}, time.Unix(1e9, 0)
 	first := w.Next(none, none, "1", now)
 	second := w.Next(first, first, "2", now)
 	if !w.HasClone(first, second, first) {

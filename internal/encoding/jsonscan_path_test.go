@@ -34,7 +34,7 @@ func TestAPathFindsNestedAndDottedMembers(t *testing.T) {
 func TestALongPathHasFewSpellings(t *testing.T) {
 	path := make([]jsonscan.Step, jsonscan.DepthMax)
 	for i := range path {
-		path[i] = jsonscan.Step{"a", -1}
+		path[i] = jsonscan.Step{Name: "a", Index: -1}
 	}
 	if got := len(jsonscan.Spellings(path)); got != 2 {
 		t.Errorf("%d spellings, want the nested one and the joined one", got)

@@ -34,7 +34,10 @@ func TestInvalidBatchesAreRefused(t *testing.T) {
 }
 
 func FuzzDecode(f *testing.F) {
-	f.Add(int64(3), encode(sharestate.State{3, []sharestate.Batch{{4, 400, sharestate.Acknowledged, 1}, {500, 500, sharestate.Available, 300}}}))
+	f.Add(int64(3), encode(sharestate.State{Start: 3, Batches: []sharestate.Batch{
+		{First: 4, Last: 400, State: sharestate.Acknowledged, Deliveries: 1},
+		{First: 500, Last: 500, State: sharestate.Available, Deliveries: 300},
+	}}))
 	f.Fuzz(func(t *testing.T, start int64, encoded []byte) {
 		state, err := sharestate.Decode(start, encoded)
 		if err != nil {

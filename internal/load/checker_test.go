@@ -91,7 +91,7 @@ func TestEveryLieIsFound(t *testing.T) {
 			r[0].All = slices.DeleteFunc(r[0].All, func(e checker.Entry) bool { return e.Offset == 1 })
 		}},
 		{"a watermark that went back", "C6", "went back", func(h *checker.History, r checker.Reads) {
-			h.Live = append(h.Live, checker.Violation{"C6", "partition 0: the high watermark went back"})
+			h.Live = append(h.Live, checker.Violation{Rule: "C6", What: "partition 0: the high watermark went back"})
 		}},
 		{"an aborted record is visible", "C7", "aborted, and 1 of 4", func(h *checker.History, r checker.Reads) {
 			r[0].Committed = slices.Insert(r[0].Committed, 2, r[0].All[3])

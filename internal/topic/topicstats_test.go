@@ -17,7 +17,7 @@ func TestNoTrafficIsLostWhilePartitionsAreAdded(t *testing.T) {
 		}
 	})
 	for p := range int32(partitions) {
-		if got, want := topic.Traffic(p), (topicstats.Traffic{writers, 2 * writers}); got != want {
+		if got, want := topic.Traffic(p), (topicstats.Traffic{In: writers, Out: 2 * writers}); got != want {
 			t.Fatalf("partition %d has %+v, want %+v", p, got, want)
 		}
 	}

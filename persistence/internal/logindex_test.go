@@ -41,7 +41,8 @@ func TestARunKeepsItsRowsAndItsEncoding(t *testing.T) {
 	if err != nil || !slices.Equal(rows, sample[1:]) {
 		t.Fatalf("rows from 10 on: %+v, %v", rows, err)
 	}
-	if want := []logindex.Extent{{logindex.SharedSegments + 1, 900, 1161, 1 << 40}, {3, 200, 70_200, 10}}; r.Between != 1 || !slices.Equal(r.Extents, want) {
+	want := []logindex.Extent{{Segment: logindex.SharedSegments + 1, From: 900, To: 1161, Last: 1 << 40}, {Segment: 3, From: 200, To: 70_200, Last: 10}}
+	if r.Between != 1 || !slices.Equal(r.Extents, want) {
 		t.Errorf("%d entries between, in %+v; want 1, in %+v", r.Between, r.Extents, want)
 	}
 	if !r.Needs(10, logindex.Own) || r.Needs(11, logindex.Own) {

@@ -52,7 +52,7 @@ func TestThePositionFollowsTheDatabasesLog(t *testing.T) {
 		`"change_lsn":"00000027:00000758:0005:00"`:                                    0,
 		`"change_lsn":"NULL"`:                                                         0,
 	} {
-		if ms, got := (debezium.Source{plain(`{"ts_ms":1,` + source + `}`)}).Position(); ms != 1 || got != want {
+		if ms, got := (debezium.Source{Value: plain(`{"ts_ms":1,` + source + `}`)}).Position(); ms != 1 || got != want {
 			t.Errorf("%s is at %d ms and position %d, want 1 and %d", source, ms, got, want)
 		}
 	}
@@ -65,7 +65,7 @@ func TestEachSourceTableHasItsOwnName(t *testing.T) {
 		`{"name":"v","db":"","keyspace":"shop","table":"orders","shard":"-8"}`: `v.shop.orders.-8`,
 		`{"name":"eu","db":"shop","table":null}`:                               ``,
 	} {
-		if got := (debezium.Source{plain(source)}).AppendTable(nil); string(got) != want {
+		if got := (debezium.Source{Value: plain(source)}).AppendTable(nil); string(got) != want {
 			t.Errorf("the table of %s is %s, want %s", source, got, want)
 		}
 	}
