@@ -27,7 +27,7 @@ func TestAConnectionAndItsActorsEndTogether(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(func() { store.Close() })
+		t.Cleanup(func() { _ = store.Close() })
 		b, err := broker.Start(t.Context(), broker.Env{Store: store, Tree: tree, Log: log, Settings: broker.Settings{
 			Node: 1, Settings: controller.Settings{NumPartitions: 1, Factor: 1}, OffsetsPartitions: 1, TransactionsPartitions: 1,
 		}})

@@ -160,7 +160,7 @@ func (c *chunk) metadata() format.ColumnMetaData {
 		Statistics: format.Statistics{NullCount: c.nulls},
 	}
 	if c.data != c.start {
-		m.Encoding = append(m.Encoding, format.PlainDictionary)
+		m.Encoding = append(m.Encoding, plainDictionary)
 		m.DictionaryPageOffset = c.start
 	}
 	if c.min != nil || c.max != nil { // an empty bound is written, a nil one left out
@@ -230,7 +230,7 @@ func (e *pageEncoder) finishPage(c *column) {
 	var indexed bool
 	switch e.ids, indexed = c.dictionary.encode(e.ids[:0], c); {
 	case indexed:
-		encoding = format.PlainDictionary
+		encoding = plainDictionary
 		width := max(1, bits.Len(uint(c.dictionary.entries-1)))
 		e.raw = appendHybrid(append(e.raw, byte(width)), e.ids, width)
 	case c.typ == format.Boolean:
@@ -249,7 +249,7 @@ func (e *pageEncoder) dictionaryPage(c *column) []byte {
 	if !c.dictionary.used {
 		return nil
 	}
-	dictionary := &format.DictionaryPageHeader{NumValues: int32(c.dictionary.entries), Encoding: format.PlainDictionary}
+	dictionary := &format.DictionaryPageHeader{NumValues: int32(c.dictionary.entries), Encoding: plainDictionary}
 	return e.page(c, pageHeader{Type: format.DictionaryPage, Dictionary: dictionary}, c.dictionary.plain)
 }
 
@@ -321,3 +321,6 @@ func appendPacked[T uint8 | uint16](dst []byte, values []T, count, width int) []
 	}
 	return dst
 }
+
+// plainDictionary is the dictionary encoding of Parquet 1.0, which every reader knows.
+const plainDictionary = format.PlainDictionary //nolint:staticcheck // deprecated only for Parquet 2.0 files

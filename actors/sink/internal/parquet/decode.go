@@ -62,7 +62,7 @@ func (p *decodedPage) decode(c *cursor, h *format.PageHeader, body []byte) (err 
 	if c.stored.def > 0 {
 		count = bytes.Count(p.defs, []byte{c.stored.def})
 	}
-	p.indexed = encoding == format.RLEDictionary || encoding == format.PlainDictionary
+	p.indexed = encoding == format.RLEDictionary || encoding == plainDictionary
 	switch {
 	case count == 0:
 		return nil
