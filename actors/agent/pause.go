@@ -92,7 +92,8 @@ func (ps pauses) ofSink(spec *sink.Spec) *pause {
 
 // mark shows p, which may be nil, in a status. A paused component is not retried, so its backoff is moot.
 func (p *pause) mark(status *Part) {
-	if status.Paused = p != nil; status.Paused && status.State != Failed {
+	status.Paused = p != nil
+	if status.Paused && status.State != Failed {
 		status.State, status.Since, status.Reason = Stopped, p.Since, "paused by "+p.By
 	}
 }

@@ -35,7 +35,8 @@ func play(t *testing.T, othersAway int, behave func(h *admin.FleetHost, second i
 			if i > 0 && second < othersAway {
 				h.State = admin.HostDisconnected
 			}
-			if h.Topologies = []admin.HostTopology{{Name: "t", Version: r.assignment(h.Name, new(storedHost)).Version}}; r.onTrial(h.Name) {
+			h.Topologies = []admin.HostTopology{{Name: "t", Version: r.assignment(h.Name, new(storedHost)).Version}}
+			if r.onTrial(h.Name) {
 				behave(h, second)
 			}
 		}

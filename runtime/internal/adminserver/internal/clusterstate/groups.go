@@ -130,7 +130,8 @@ func (j *join) addLag(g *Group) {
 		g.Lag, g.Rate = g.Lag+o.Lag, g.Rate+o.Rate
 	}
 	// A consumer that assigns its partitions itself commits without being a member.
-	if g.Stalled = g.Health == admin.HealthOK && g.Members == 0 && g.Lag > 0 && g.Rate == 0; g.Stalled {
+	g.Stalled = g.Health == admin.HealthOK && g.Members == 0 && g.Lag > 0 && g.Rate == 0
+	if g.Stalled {
 		g.Worsen(admin.HealthWarning, "it has lag and no members")
 	}
 }
