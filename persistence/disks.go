@@ -21,9 +21,6 @@ var (
 // data disk, its path is below that disk's directory.
 const OpProbe = disks.OpProbe
 
-// MainDirectoryOf returns where the store was to which the data disk in dir belongs.
-func MainDirectoryOf(dir string) (main string, ok bool) { return disks.MainOf(dir) }
-
 // CheckMainDirectory returns an error that says which directory to name, if dir is a data disk.
 func CheckMainDirectory(dir string) error { return disks.CheckMain(dir) }
 

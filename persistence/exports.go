@@ -119,9 +119,6 @@ func Interval(d time.Duration) Policy { return layout.Interval(d) }
 // ParsePolicy reads "always", "interval:D" or "os" (interval:1s).
 func ParsePolicy(s string) (Policy, error) { return layout.ParsePolicy(s) }
 
-// Exists says whether dir holds a store that was ever written to.
-func Exists(dir string) bool { return datadir.Exists(dir) }
-
 // StoppedCleanly reports whether the store in dir was closed with all its records on disk.
 func StoppedCleanly(dir string) bool {
 	w, err := durability.Read(dir)

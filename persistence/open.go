@@ -7,9 +7,9 @@ import (
 	"os"
 
 	"github.com/sluicehq/sluice/internal/durable"
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
-	"github.com/sluicehq/sluice/persistence/internal/datadir"
 	"github.com/sluicehq/sluice/persistence/internal/disks"
 	"github.com/sluicehq/sluice/persistence/internal/durability"
 	"github.com/sluicehq/sluice/persistence/internal/health"
@@ -45,7 +45,7 @@ func (rc *opening) run() (err error) {
 			rc.abandon()
 		}
 	}()
-	old := datadir.Exists(rc.dir.Path)
+	old := storedir.Exists(rc.dir.Path)
 	if err := rc.loadDisks(old); err != nil {
 		return err
 	}

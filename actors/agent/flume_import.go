@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/internal/flumelog"
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -59,7 +60,7 @@ func ImportFlume(ctx context.Context, a *topologies.Agent, o ImportOptions) (res
 		o.Progress = func(string, int64, int64) {}
 	}
 	im := &importer{ImportOptions: o, agent: a.Name, identity: a.Identity}
-	if persistence.Exists(o.Dir) {
+	if storedir.Exists(o.Dir) {
 		if err := im.openStore(); err != nil {
 			return nil, err
 		}

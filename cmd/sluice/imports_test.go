@@ -98,10 +98,15 @@ func TestTheAgentAndTheAdminAPIReachNoConnector(t *testing.T) {
 	}
 }
 
-// A program with a Client must not link a broker, and the core must not depend on its HTTP layer.
-func TestTheAdminClientReachesNoBrokerAndTheNodeNoAdminServer(t *testing.T) {
+func TestLightPackagesReachNoHeavyOnes(t *testing.T) {
 	imports := importGraph(t)
-	for from, refused := range map[string]string{"runtime/admin": "actors/broker", "runtime/node": "runtime/internal/adminserver"} {
+	for _, rule := range []struct{ from, refused string }{
+		{"runtime/admin", "actors/broker"},                      // a program with a Client must not link a broker
+		{"runtime/node", "runtime/internal/adminserver"},        // the core must not depend on its HTTP layer
+		{"runtime/config", "persistence"},                       // what only reads settings must not link the store
+		{"runtime/config", "persistence/internal/compactguard"}, // nor Badger, which comes only with this package
+	} {
+		from, refused := rule.from, rule.refused
 		if imports[from] == nil || imports[refused] == nil {
 			t.Errorf("there is no package %s or %s", from, refused)
 		}

@@ -1,4 +1,4 @@
-// Package storedir follows pointers to a store's directory, for clients that do not link the store.
+// Package storedir recognizes a store's directories and follows pointers to them, for code that does not link the store.
 package storedir
 
 import (

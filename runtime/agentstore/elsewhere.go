@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/internal/durable"
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/internal/text/servertext"
 	"github.com/sluicehq/sluice/internal/text/shellword"
-	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/internal/storeplace"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -53,7 +53,7 @@ func (s *search) twins() (twins []*candidate) {
 	}
 	dirs = append(dirs, s.unregistered()...)
 	for i, dir := range dirs {
-		if slices.ContainsFunc(dirs[:i], func(other string) bool { return durable.SameFile(other, dir) }) || !persistence.Exists(dir) {
+		if slices.ContainsFunc(dirs[:i], func(other string) bool { return durable.SameFile(other, dir) }) || !storedir.Exists(dir) {
 			continue
 		}
 		if c := s.storeIn(dir); c.isTwin(i < len(registered)) {
@@ -147,7 +147,7 @@ func (s *search) checkTwins(dir string, leave bool) (apart []string, err error) 
 		s.Log.Warn("another store of this agent is left as it is; to deliver its events, start with --data and its path", "store", c.Dir, "holds", holds)
 		apart = append(apart, hash(c.id))
 	}
-	if leave || persistence.Exists(dir) {
+	if leave || storedir.Exists(dir) {
 		return apart, nil
 	}
 	return apart, s.checkOtherUsers(dir)

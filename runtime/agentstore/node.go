@@ -4,7 +4,7 @@ import (
 	"errors"
 	"path/filepath"
 
-	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/runtime/internal/storeplace"
 )
 
@@ -29,11 +29,11 @@ func (n Node) Store() (string, error) {
 		return "", errors.New("no --data, and no home directory; set one of them")
 	}
 	dir := absolute(filepath.Join(n.Home, n.InHome))
-	if persistence.Exists(dir) {
+	if storedir.Exists(dir) {
 		return dir, nil
 	}
 	for _, other := range n.registry().Stores() {
-		if persistence.Exists(other) && !inUse(other) && lastUse(other).After(lastUse(dir)) {
+		if storedir.Exists(other) && !inUse(other) && lastUse(other).After(lastUse(dir)) {
 			dir = other
 		}
 	}

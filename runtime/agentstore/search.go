@@ -16,6 +16,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/internal/durable"
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/internal/predecessor"
@@ -56,7 +57,7 @@ func (s *search) scan() {
 	for _, f := range found {
 		c := s.candidate(f)
 		c.running = s.Data == "" && inUse(f.Dir)
-		if c.name != "" || persistence.Exists(f.Dir) {
+		if c.name != "" || storedir.Exists(f.Dir) {
 			s.compare(c)
 			s.stores = append(s.stores, c)
 		}
@@ -154,7 +155,7 @@ func (s *search) freePlace() storeplace.Entry {
 }
 
 func (s *search) readState(c *candidate) (_ *persistence.AgentState, err error) {
-	if !persistence.Exists(c.Dir) {
+	if !storedir.Exists(c.Dir) {
 		return &persistence.AgentState{}, nil
 	}
 	o := persistence.Options{Log: slog.New(slog.DiscardHandler), Fatal: func(error) {}}

@@ -22,6 +22,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/internal/durable"
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/runtime/internal/storeplace"
@@ -269,7 +270,7 @@ func (s *Store) record(now *search) {
 	me.Apart = append(slices.Compact(slices.Sorted(slices.Values(without(s.apart, last.Apart)))), last.Apart...)
 	me.Apart = me.Apart[:min(len(me.Apart), apartMax)]
 	err := me.write(s.Dir, now.Agent.Name)
-	if persistence.Exists(s.Dir) {
+	if storedir.Exists(s.Dir) {
 		err = errors.Join(err, s.link(now))
 	}
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/internal/encoding/bounded"
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/internal/storeplace"
 	"github.com/sluicehq/sluice/topologies"
@@ -104,7 +105,7 @@ func tailsAny(s topologies.Settings, paths []string) bool {
 // ranUnrecorded reports whether an earlier release may have run the agent in c. Those recorded no
 // owner with --data or under sluice serve, and ran instances side by side.
 func (s *search) ranUnrecorded(c *candidate) bool {
-	if c.name != "" || !persistence.Exists(c.Dir) {
+	if c.name != "" || !storedir.Exists(c.Dir) {
 		return false
 	}
 	if s.Node == "" {

@@ -21,6 +21,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/internal/durable"
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
 )
@@ -34,7 +35,7 @@ func OpenStopped(dir string, h Header, o persistence.Options) (io.ReadCloser, er
 	if err := persistence.CheckMainDirectory(dir); err != nil {
 		return nil, err
 	}
-	if !persistence.Exists(dir) {
+	if !storedir.Exists(dir) {
 		return nil, fmt.Errorf("%s is not a data directory: name the node's --data, which it prints as \"store:\" when it starts", dir)
 	}
 	if err := checkOwner(dir); err != nil {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/internal/kafka/logdirs"
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/serverprops"
@@ -29,15 +30,15 @@ func checkDisks(c config.Node) error {
 
 // checkMainDisk keeps a node from starting empty, in the mount point of its main disk or on a data disk.
 func checkMainDisk(c config.Node) error {
-	if persistence.Exists(c.Dir) {
+	if storedir.Exists(c.Dir) {
 		return nil
 	}
 	for _, dir := range directories(c) {
-		switch main, isDataDisk := persistence.MainDirectoryOf(dir); {
+		switch main, isDataDisk := storedir.MainOf(dir); {
 		case !isDataDisk:
 		case dir == main:
 			return fmt.Errorf("the main disk is %w: a data disk is mounted in its place, %s; check which disk is mounted where", persistence.ErrOffline, dir)
-		case persistence.Exists(main):
+		case storedir.Exists(main):
 			return badConfig{fmt.Errorf("%s is a data disk of the store in %s; name that directory with --data or in log.dirs", dir, main)}
 		default:
 			return fmt.Errorf("the main disk is %w: %s is a data disk of the store that was in %s, which is empty or not mounted; "+

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/internal/kafka/brokerid"
-	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/discovery"
 	"github.com/sluicehq/sluice/runtime/node"
@@ -23,7 +23,7 @@ func (d *Daemon) findBrokers(ctx context.Context, canRestart bool) (err error) {
 		return nil
 	}
 	self := kafkas.Discovery.Broker
-	self.ID, self.Dir, self.HasData = c.BrokerID(), c.Dir, persistence.Exists(c.Dir)
+	self.ID, self.Dir, self.HasData = c.BrokerID(), c.Dir, storedir.Exists(c.Dir)
 	self.WasStandalone = node.StandaloneID(c.Dir) != 0
 	member, unfit := withNodePort(*c)
 	self.OpensPort = self.OpensPort && unfit == nil

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/kafka/brokerid"
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
@@ -110,7 +111,7 @@ func ownerIn(image *controller.Image, storeID string, clustered bool, c config.N
 // is opened, read and closed again.
 func openOwned(c *config.Node, o persistence.Options) (*persistence.Store, error) {
 	var is owner
-	fresh := !persistence.Exists(c.Dir)
+	fresh := !storedir.Exists(c.Dir)
 	if !fresh {
 		var err error
 		if is, err = readOwner(c.Dir); err != nil {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/internal/encoding/checksum"
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -48,7 +49,7 @@ func readOwner(dir string) (owner, error) {
 // StandaloneID returns the broker id of the node that last ran standalone in dir. It is 0 if
 // there is none, or if the directory does not tell.
 func StandaloneID(dir string) int32 {
-	if o, _ := readOwner(dir); o.Standalone && persistence.Exists(dir) { // Open reports the error
+	if o, _ := readOwner(dir); o.Standalone && storedir.Exists(dir) { // Open reports the error
 		return o.ID
 	}
 	return 0
@@ -90,7 +91,7 @@ func ConfirmMove(dir string, afterCrash bool) error {
 	if err := persistence.CheckMainDirectory(dir); err != nil {
 		return fmt.Errorf("%w; a data disk needs no such step", err)
 	}
-	if !persistence.Exists(dir) {
+	if !storedir.Exists(dir) {
 		return errors.New("it holds no sluice data; name the copy of the node's --data")
 	}
 	if durable.Locked(filepath.Join(dir, "lock")) {

@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
 	"github.com/sluicehq/sluice/persistence/internal/batchio"
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
@@ -92,7 +93,7 @@ func (in *inspector) inspect(load func() *recovery.Loader) (r Report, err error)
 }
 
 func (in *inspector) inspectStore(load func() *recovery.Loader) (r Report, err error) {
-	if !datadir.Exists(in.Dir.Path) {
+	if !storedir.Exists(in.Dir.Path) {
 		if _, err := durability.Load(in.Dir, false); err != nil {
 			return r, err
 		}

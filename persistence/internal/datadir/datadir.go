@@ -121,19 +121,6 @@ func GenerationsIn(dir string) (numbers []uint32, err error) {
 	return numbers, err
 }
 
-// Exists implements persistence.Exists.
-func Exists(dir string) bool {
-	has := func(name string) bool {
-		_, err := os.Stat(filepath.Join(dir, name))
-		return err == nil
-	}
-	if has("badger/MANIFEST") || has("format") && has("sums") { // a copy may have got no further
-		return true
-	}
-	logs, _ := os.ReadDir(filepath.Join(dir, "segments"))
-	return len(logs) > 0
-}
-
 // RestoreMarker is the first file that a restore creates and the last that it removes. A
 // directory that has it does not open. The restore holds a flock on it.
 const RestoreMarker = "restore-incomplete"

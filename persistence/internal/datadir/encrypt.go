@@ -9,6 +9,7 @@ import (
 	"slices"
 	"syscall"
 
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/internal/compactguard"
 	"github.com/sluicehq/sluice/persistence/segment"
@@ -45,7 +46,7 @@ func WrappedKeys(dir string) ([]encryption.Wrapped, error) {
 			copies = append(copies, w)
 		}
 	}
-	if encrypted && len(copies) == 0 && Exists(dir) {
+	if encrypted && len(copies) == 0 && storedir.Exists(dir) {
 		// Not an *ErrDamaged: a repair could only discard everything.
 		return nil, errors.New(`the store is encrypted, and both copies of its data keys, "keys" and "keys.copy", are missing or corrupt: put one back, or restore a backup`)
 	}
@@ -67,7 +68,7 @@ func (dd *Dir) LoadKeys() error {
 		if dd.Cipher, err = copies[0].Unwrap(dd.Keys); err != nil {
 			return fmt.Errorf("the store is %w", err)
 		}
-	case dd.Keys != nil && Exists(dd.Path):
+	case dd.Keys != nil && storedir.Exists(dd.Path):
 		return encryption.KeyErrorf("encryption is configured, but this store was created without it. To convert it, run "+
 			"sluice backup %s - | sluice restore - NEWDIR --encrypt --encryption-key-file FILE, and put NEWDIR in its place; see docs/secure/encryption.md", dd.Path)
 	case dd.Keys != nil:

@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/sluicehq/sluice/internal/durable"
+	"github.com/sluicehq/sluice/internal/storedir"
 )
 
 // Activate takes the new disks into use, and deletes what Verify has found dead. The store calls it
@@ -125,7 +126,7 @@ func (d *Disk) register() error {
 
 func (d *Disk) mark(stamp string) error {
 	r := &d.set.registry
-	return writeLine(filepath.Join(d.Path, markerName), marker{Registry: r.ID, Main: r.Main, Number: d.Number, Stamp: stamp, Owner: d.set.owner()})
+	return writeLine(filepath.Join(d.Path, storedir.DiskMarker), marker{Registry: r.ID, Main: r.Main, Number: d.Number, Stamp: stamp, Owner: d.set.owner()})
 }
 
 // stamp outdates all copies of a data disk, before its first segment is written in this run. Until
@@ -162,5 +163,5 @@ func (d *Disk) saveStamps(change func(stamps) stamps) error {
 // erase deletes what the store has in the directory of a forgotten disk.
 func (d *Disk) erase() error {
 	d.unlock()
-	return errors.Join(os.RemoveAll(d.folder()), remove(filepath.Join(d.Path, lockName)), remove(filepath.Join(d.Path, markerName)))
+	return errors.Join(os.RemoveAll(d.folder()), remove(filepath.Join(d.Path, lockName)), remove(filepath.Join(d.Path, storedir.DiskMarker)))
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 )
@@ -37,13 +38,13 @@ func inspect(path string) finding {
 
 func readFinding(path string) finding {
 	f := finding{path: path}
-	if err := readLine(filepath.Join(path, markerName), &f.marker); !errors.Is(err, fs.ErrNotExist) {
+	if err := storedir.ReadLine(filepath.Join(path, storedir.DiskMarker), &f.marker); !errors.Is(err, fs.ErrNotExist) {
 		f.err = err
 	}
 	if _, err := os.Stat(filepath.Join(path, "witness")); err == nil {
 		f.err = errors.New("it is the main directory of a store")
 	}
-	f.dated = readLine(filepath.Join(path, lockName), &f.sequence) == nil
+	f.dated = storedir.ReadLine(filepath.Join(path, lockName), &f.sequence) == nil
 	if folder, err := os.Open(filepath.Join(path, dataFolder)); err == nil { // a probe reports the error
 		names, _ := folder.Readdirnames(1)
 		f.hasSegments = len(names) > 0

@@ -15,7 +15,6 @@ import (
 const (
 	Folder     = "disks"
 	dataFolder = "disk.segments"
-	markerName = "disk.id"
 	lockName   = "disk.lock"
 )
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/internal/durable"
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/internal/task"
 )
 
@@ -201,7 +202,7 @@ func (r registry) check(f finding) error {
 	case m.Registry != "" && m.Registry != r.ID:
 		return fmt.Errorf("it belongs to another store, which was in %s, and may have the only copy of its records; mount the right disk, or empty this one if that store is gone for good", m.Main)
 	case !known && f.hasSegments:
-		return fmt.Errorf("it has segments, but no %s that this node knows; if it is a copy, finish that, or else empty it to use it as a new disk", markerName)
+		return fmt.Errorf("it has segments, but no %s that this node knows; if it is a copy, finish that, or else empty it to use it as a new disk", storedir.DiskMarker)
 	case known && !slices.Contains(e.Stamps, m.Stamp):
 		return errors.New("it is not the disk that the node last wrote to, but an old copy; mount that disk")
 	}

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/internal/encoding/checksum"
+	"github.com/sluicehq/sluice/internal/storedir"
 )
 
 // registry is the main directory's list of its data disks.
@@ -65,10 +65,7 @@ type marker struct {
 // registryNames are written in this order, and the first whole one counts.
 var registryNames = []string{"list", "list.copy"}
 
-var (
-	errCorrupt    = errors.New("corrupt")
-	errNoRegistry = errors.New("missing, and segments are on data disks")
-)
+var errNoRegistry = errors.New("missing, and segments are on data disks")
 
 // loadRegistry does not take a store that has lost its list for one without data disks.
 func (s *Set) loadRegistry() (err error) {
@@ -84,7 +81,7 @@ func (s *Set) loadRegistry() (err error) {
 // readRegistry returns the zero registry for a store that never had a data disk.
 func readRegistry(main string) (r registry, err error) {
 	for _, name := range registryNames {
-		failed := readLine(filepath.Join(main, Folder, name), &r)
+		failed := storedir.ReadLine(filepath.Join(main, Folder, name), &r)
 		if failed == nil {
 			return r, nil
 		}
@@ -124,29 +121,11 @@ func (s *Set) entries() (all []entry) {
 	return all
 }
 
-// MainOf returns the main directory of the store to which the data disk in dir belongs.
-func MainOf(dir string) (main string, ok bool) {
-	var m marker
-	err := readLine(filepath.Join(dir, markerName), &m)
-	return m.Main, err == nil
-}
-
+// writeLine writes what storedir.ReadLine reads.
 func writeLine(path string, value any) error {
 	text, err := json.Marshal(value)
 	if err != nil {
 		return err
 	}
 	return durable.File{Path: path, Temp: path + ".new"}.Replace([]byte(checksum.Line(string(text))))
-}
-
-func readLine(path string, value any) error {
-	line, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	text := line[:max(strings.LastIndexByte(string(line), ' '), 0)]
-	if checksum.Line(string(text)) != string(line) {
-		return fmt.Errorf("%s is %w", path, errCorrupt)
-	}
-	return json.Unmarshal(text, value)
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/internal/encoding/checksum"
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/internal/testing/fuzztest"
 )
 
@@ -24,10 +25,10 @@ func FuzzDiskList(f *testing.F) {
 			t.Fatal(err)
 		}
 		var list, again registry
-		if readLine(path, &list) != nil {
+		if storedir.ReadLine(path, &list) != nil {
 			return
 		}
-		if err := errors.Join(writeLine(path, list), readLine(path, &again)); err != nil || !reflect.DeepEqual(again, list) {
+		if err := errors.Join(writeLine(path, list), storedir.ReadLine(path, &again)); err != nil || !reflect.DeepEqual(again, list) {
 			t.Errorf("wrote %+v, and read %+v (%v)", list, again, err)
 		}
 	})

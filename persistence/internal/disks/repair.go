@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/internal/durable"
+	"github.com/sluicehq/sluice/internal/storedir"
 )
 
 // Repair leaves a store in which every link leads to a file, and forgets the offline disks in lost without
@@ -47,7 +48,7 @@ func (v *Salvage) Repair(lost []string, nameOf func(gid, segment uint32) string)
 // repairFiles rewrites the markers and the list, where they were damaged.
 func (v *Salvage) repairFiles() (err error) {
 	for dir, m := range v.markers {
-		err = errors.Join(err, writeLine(filepath.Join(dir, markerName), m))
+		err = errors.Join(err, writeLine(filepath.Join(dir, storedir.DiskMarker), m))
 	}
 	if len(v.Defects) > 0 {
 		err = errors.Join(err, v.set.save(), durable.SyncDir(v.set.Main))

@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/sluicehq/sluice/internal/durable"
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 )
@@ -38,7 +39,7 @@ func (s *Set) Salvage(sequence uint64) (*Salvage, error) {
 		return nil, err
 	}
 	v := &Salvage{set: s, Links: links, pointers: readPointers(s.Main), markers: map[string]marker{}}
-	if err = s.loadRegistry(); errors.Is(err, errCorrupt) || errors.Is(err, errNoRegistry) {
+	if err = s.loadRegistry(); errors.Is(err, storedir.ErrCorrupt) || errors.Is(err, errNoRegistry) {
 		v.Defects = append(v.Defects, err.Error()+"; a repair rebuilds it from the disks")
 		err = v.rebuildRegistry()
 	}
@@ -155,7 +156,7 @@ func (v *Salvage) rebuildRegistry() error {
 // inspect recognizes a disk that has lost its marker by its path, and by having every file that it should.
 func (v *Salvage) inspect(path string) finding {
 	f, r := inspect(path), &v.set.registry
-	unmarked := errors.Is(f.err, errCorrupt) || f.err == nil && f.marker == marker{} && f.hasSegments
+	unmarked := errors.Is(f.err, storedir.ErrCorrupt) || f.err == nil && f.marker == marker{} && f.hasSegments
 	i := slices.IndexFunc(r.Disks, func(e entry) bool { return e.Path == path && len(e.Stamps) > 0 })
 	if !unmarked || i < 0 || !v.hasItsFiles(r.Disks[i]) {
 		return f
@@ -164,7 +165,7 @@ func (v *Salvage) inspect(path string) finding {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.markers[path] = f.marker
-	v.Defects = append(v.Defects, filepath.Join(path, markerName)+" is missing or corrupt; a repair rewrites it")
+	v.Defects = append(v.Defects, filepath.Join(path, storedir.DiskMarker)+" is missing or corrupt; a repair rewrites it")
 	return f
 }
 
@@ -209,7 +210,7 @@ func (d *Disk) Absent() bool { return inspect(d.Path) == finding{path: d.Path} }
 
 // CheckMain refuses a data disk in the place of a store's main directory.
 func CheckMain(dir string) error {
-	if main, ok := MainOf(dir); ok {
+	if main, ok := storedir.MainOf(dir); ok {
 		return fmt.Errorf("%s is a data disk: name the node's main directory, which was %s, or check which disk is mounted where", dir, main)
 	}
 	return nil

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/internal/kafka/logdirs"
-	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
@@ -42,7 +42,7 @@ func kafkaFile(dir string) string {
 // CheckDirectories refuses directories that hold Kafka's own data, unless one of them
 // has a sluice store already.
 func CheckDirectories(dirs ...string) error {
-	if slices.ContainsFunc(dirs, persistence.Exists) {
+	if slices.ContainsFunc(dirs, storedir.Exists) {
 		return nil
 	}
 	for _, dir := range dirs {
@@ -72,7 +72,7 @@ func (t *translation) dataDirectory() {
 	if t.Variables {
 		dirs = containerDirectories(t.in, named, cmp.Or(t.values["node.id"], t.values["broker.id"]))
 	}
-	stores := slices.DeleteFunc(slices.Clone(dirs), func(dir string) bool { return !persistence.Exists(dir) })
+	stores := slices.DeleteFunc(slices.Clone(dirs), func(dir string) bool { return !storedir.Exists(dir) })
 	if t.given("data") || len(stores) > 0 { // otherwise CheckDirectories refuses them
 		for _, dir := range dirs {
 			if kafkaFile(dir) != "" {
@@ -160,7 +160,7 @@ const metadataDirKey = "metadata.log.dir"
 func BelongsToKafka(dir string) bool { return kafkaFile(dir) != "" && !isDataDisk(dir) }
 
 func isDataDisk(dir string) bool {
-	_, is := persistence.MainDirectoryOf(dir)
+	_, is := storedir.MainOf(dir)
 	return is
 }
 

@@ -90,10 +90,10 @@ func (p *Places) warnOfMovedCopy(log *slog.Logger) {
 }
 
 func move(dir, to string, log *slog.Logger) (now string, err error) {
-	if persistence.Exists(to) && !durable.SameFile(dir, to) {
+	if storedir.Exists(to) && !durable.SameFile(dir, to) {
 		return dir, fmt.Errorf("move the store to %s: another store is there", to)
 	}
-	if persistence.Exists(dir) {
+	if storedir.Exists(dir) {
 		lock, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_RDWR|os.O_CREATE, 0o600)
 		if err != nil {
 			return dir, err

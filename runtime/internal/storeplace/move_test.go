@@ -125,7 +125,7 @@ func TestAStoreCopiedToAnotherFileSystemOpens(t *testing.T) {
 	defer func() { _ = socket.Close() }()
 	before := attributes(t, "old")
 	now, err := moveByCopy("old", "new", slog.New(slog.DiscardHandler))
-	if left, _ := filepath.Glob("*"); err != nil || now != "new" || len(left) != 1 || !persistence.Exists("new") {
+	if left, _ := filepath.Glob("*"); err != nil || now != "new" || len(left) != 1 || !storedir.Exists("new") {
 		t.Fatalf("got %s, %v; the directory has %q", now, err, left)
 	}
 	if after := attributes(t, "new"); !slices.Equal(after, before) {

@@ -17,7 +17,6 @@ import (
 
 	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/internal/storedir"
-	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -129,7 +128,7 @@ func (p *Places) Find() (dir, why string, err error) {
 func (p *Places) ownStores() (found []Entry, missing error) {
 	found, missing = stores(slices.Concat(p.own, p.pointers))
 	for _, c := range p.all() {
-		if len(found) == 0 && persistence.Exists(c.Dir+copiedSuffix) { // a move was interrupted
+		if len(found) == 0 && storedir.Exists(c.Dir+copiedSuffix) { // a move was interrupted
 			found = []Entry{{Dir: c.Dir + copiedSuffix, Why: c.Why}}
 		}
 	}
@@ -225,9 +224,9 @@ func stores(places []Entry) (found []Entry, missing error) {
 		// A pointer beside checkpointDir stays behind when an operator clears the channel.
 		leftover := p.Why != "" && strings.HasSuffix(p.Dir, besideSuffix) && !isLink(p.Dir)
 		switch {
-		case !persistence.Exists(to) && pointer && !leftover:
+		case !storedir.Exists(to) && pointer && !leftover:
 			missing = fmt.Errorf("the store %s is missing or unreadable, and with it any events that were not delivered: restore it, or delete %s to start with an empty store", to, p.Dir)
-		case !persistence.Exists(to), holds(found, to):
+		case !storedir.Exists(to), holds(found, to):
 		case pointer:
 			found = append(found, Entry{Dir: to, Why: p.Dir + " leads there"})
 		default:
@@ -276,12 +275,12 @@ func (m Mounts) onVolume(dir string) bool {
 // That is often an anonymous volume, which a new container lacks. So it yields to a volume that the
 // configuration names, unless it has a store already.
 func (p *Places) PrefersImage(image string, mounts Mounts) bool {
-	if persistence.Exists(image) {
+	if storedir.Exists(image) {
 		return true
 	}
 	dir, _, err := p.Find()
 	switch {
-	case err != nil, persistence.Exists(dir): // there are several stores, or one is missing, or there is one
+	case err != nil, storedir.Exists(dir): // there are several stores, or one is missing, or there is one
 		return false
 	case len(p.own) == 0:
 		return !mounts.onVolume(dir) || !creatable(dir)

@@ -10,17 +10,16 @@ import (
 
 	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/internal/storedir"
-	"github.com/sluicehq/sluice/persistence"
 )
 
 // point writes a pointer to store, unless path is a directory or leads to another store. It
 // replaces a symbolic link, through which Flume would delete the store.
 func point(path, store string) error {
 	if to := storedir.Follow(path); isLink(path) {
-		if target, err := filepath.EvalSymlinks(path); err == nil && persistence.Exists(target) && !durable.SameFile(target, store) {
+		if target, err := filepath.EvalSymlinks(path); err == nil && storedir.Exists(target) && !durable.SameFile(target, store) {
 			store = target
 		}
-	} else if to == store || isDir(path) || persistence.Exists(to) {
+	} else if to == store || isDir(path) || storedir.Exists(to) {
 		return nil
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
@@ -91,7 +90,7 @@ func (p *Places) Record(store string) {
 // Vanished returns a recorded store that is gone with its pointers, if dir holds none, or "".
 func (p *Places) Vanished(dir string) string {
 	for _, r := range p.records() {
-		if to := storedir.Follow(r.Dir); to != r.Dir && !persistence.Exists(to) && !persistence.Exists(dir) {
+		if to := storedir.Follow(r.Dir); to != r.Dir && !storedir.Exists(to) && !storedir.Exists(dir) {
 			return to
 		}
 	}

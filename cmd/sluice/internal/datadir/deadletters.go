@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/deadletter"
@@ -72,7 +73,7 @@ func cipherOf(cmd *cobra.Command, dir string) (*encryption.Cipher, error) {
 	if err := persistence.CheckMainDirectory(dir); err != nil {
 		return nil, err
 	}
-	if !persistence.Exists(dir) {
+	if !storedir.Exists(dir) {
 		return nil, fmt.Errorf("%s is not a data directory: name the node's --data", dir)
 	}
 	copies, err := persistence.WrappedKeys(dir)

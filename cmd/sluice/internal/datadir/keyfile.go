@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/encryption"
@@ -100,7 +101,7 @@ func neededKeys(path string) (ids []string, err error) {
 	if err := persistence.CheckMainDirectory(path); err != nil {
 		return nil, err
 	}
-	if !persistence.Exists(path) {
+	if !storedir.Exists(path) {
 		return nil, fmt.Errorf("%s is not a data directory: name a node's --data, or a backup file", path)
 	}
 	copies, err := persistence.WrappedKeys(path)

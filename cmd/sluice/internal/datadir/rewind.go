@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/builtin"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/internal/pipeline/rewind"
+	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/config"
@@ -84,7 +85,7 @@ func (s Stopped) open(cmd *cobra.Command, dir string, dryRun bool) (store *persi
 	if err := persistence.CheckMainDirectory(dir); err != nil {
 		return nil, err
 	}
-	if !persistence.Exists(dir) {
+	if !storedir.Exists(dir) {
 		return nil, fmt.Errorf("there is no store in %s; use the agent's own flags, user and working directory, or name its store with --data", dir)
 	}
 	if err := checkOwner(dir); err != nil {

@@ -18,7 +18,6 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/remoteconf"
 	"github.com/sluicehq/sluice/internal/storedir"
 	"github.com/sluicehq/sluice/internal/text/plural"
-	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/agentstore"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/daemon"
@@ -228,7 +227,7 @@ func differenceNotes(a *topologies.Agent, def deploy.Definition, dir string) []t
 	if load.IsYAML(files[0].Name) { // Flume has never run it
 		return nil
 	}
-	if dir != "" && persistence.Exists(dir) {
+	if dir != "" && storedir.Exists(dir) {
 		a = agent.IdentifiedIn(dir, a)
 	}
 	return differences.Notes(a, files)
