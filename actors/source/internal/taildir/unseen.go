@@ -161,7 +161,7 @@ func (r *rotations) findAllRotated(ctx context.Context) {
 }
 
 // findUnseen gives a stream to each of files that was rotated since the last check and has none.
-// It is false if one was changing, and needs another look.
+// It is false if one needs another look.
 func (r *rotations) findUnseen(ctx context.Context, files []found, starting bool) (complete bool) {
 	before := r.accounted
 	r.accounted = map[found]bool{}
@@ -191,8 +191,10 @@ func (r *rotations) findUnseen(ctx context.Context, files []found, starting bool
 				r.warnUnreadable(m)
 				r.accounted[m] = true
 			}
-		case !r.isFollowed(c, original):
-			unknown = append(unknown, m)
+		default:
+			if f := r.holderOf(c, original); f == nil || f.ownStream() == nil {
+				unknown = append(unknown, m)
+			}
 		}
 	}
 	if len(unknown) > 0 { // only now, since a log may be truncated at any moment after it was copied
@@ -206,14 +208,21 @@ func (r *rotations) findUnseen(ctx context.Context, files []found, starting bool
 	return complete
 }
 
-// isFollowed reports whether the log at original, or a file that is being finished, still has the text of c.
-func (r *rotations) isFollowed(c sample, original string) bool {
-	return r.files.byPath[original].has(c.Prefix) || slices.ContainsFunc(r.files.order, func(f *tailFile) bool {
-		return !f.listed && f.firstPath == original && !r.files.hasLeft(f) && f.has(c.Prefix)
-	})
+// holderOf returns the log at original, or a file that is being finished, if it still has the text of c. Else nil.
+func (r *rotations) holderOf(c sample, original string) *tailFile {
+	if f := r.files.byPath[original]; f.has(c.Prefix) {
+		return f
+	}
+	for _, f := range r.files.order {
+		if !f.listed && f.firstPath == original && !r.files.hasLeft(f) && f.has(c.Prefix) {
+			return f
+		}
+	}
+	return nil
 }
 
-// accountFor gives a rotated file a stream, unless it has or needs none. It is false if the file is changing.
+// accountFor gives a rotated file a stream, unless it has or needs none. It is false if that cannot be told
+// yet. The listing must be later than m.
 func (r *rotations) accountFor(ctx context.Context, m found, starting bool) bool {
 	c, err := readSample(ctx, m)
 	c.Path = r.originalOf(m.path)
@@ -222,6 +231,10 @@ func (r *rotations) accountFor(ctx context.Context, m found, starting bool) bool
 		return false
 	case r.finder.isKnown(c, c.Path):
 		return true
+	case r.holderOf(c, c.Path) != nil:
+		// The holder's turn delivers the lines, so a stream for m would repeat them. Until that turn nothing
+		// stored remembers them, so a check that counted as complete would lose them in a crash.
+		return false
 	case r.isOtherFile(c), !starting && !r.isOfLog(m, c.Path):
 	case starting && r.regrouped && len(r.positions.stored.byPath[c.Path]) == 0:
 	case r.isOfOtherInstance(ctx, m, c.Path):
