@@ -184,11 +184,11 @@ func copiedOf(p *linkapi.Promotion, ends []int64) *partition.Copied {
 }
 
 func cutsOf(m linkapi.MirrorPolicy) *partition.TopicCuts {
-	if len(m.Cuts) == 0 {
+	if len(m.Truncations) == 0 {
 		return nil
 	}
 	cuts := partition.TopicCuts{}
-	for index, list := range m.Cuts {
+	for index, list := range m.Truncations {
 		for _, c := range list {
 			open := map[int64]record.Offset{}
 			for producer, first := range c.Open {

@@ -21,12 +21,12 @@ import (
 // bridge is an agent that writes the lines of a log into a topic of its own
 // process, over a file channel.
 type bridge struct {
-	*harness.Life
+	*harness.LogAgent
 	kafka string // its port, the same in each run
 }
 
 func newBridge(t *testing.T, part int, channel string) *bridge {
-	b := &bridge{Life: harness.NewLife(t, harness.Choices(t, part), harness.LifeSettings{Channel: channel, Sinks: 1, Rotates: part%2 == 0})}
+	b := &bridge{LogAgent: harness.NewLogAgent(t, harness.Choices(t, part), harness.LogAgentSettings{Channel: channel, Sinks: 1, Rotates: part%2 == 0})}
 	b.kafka = harness.FreeAddr(t)
 	text, err := os.ReadFile(b.Conf)
 	if err != nil {

@@ -17,8 +17,8 @@ import (
 
 // storeReport is what check and repair say about a store.
 type storeReport struct {
-	Logs   []struct{ Bytes int }
-	Doubts []harness.Doubt
+	Logs         []struct{ Bytes int }
+	PossiblyLost []harness.PossibleLoss `json:"doubts"`
 }
 
 func mustReport(t *testing.T, args ...string) (report storeReport) {
@@ -100,14 +100,14 @@ func TestACompressedBacklogSurvivesKillsAndTools(t *testing.T) {
 		// Small batches may be stored in Badger alone. The repair must name those.
 		var want []string
 		for offset, line := range all {
-			namesAsLost := func(d harness.Doubt) bool {
+			namesAsLost := func(d harness.PossibleLoss) bool {
 				return strings.HasPrefix(d.What, "permanently lost") && d.First <= offset && offset < d.Next
 			}
-			if !slices.ContainsFunc(report.Doubts, namesAsLost) {
+			if !slices.ContainsFunc(report.PossiblyLost, namesAsLost) {
 				want = append(want, line)
 			}
 		}
-		t.Logf("the repair reports %v", report.Doubts)
+		t.Logf("the repair reports %v", report.PossiblyLost)
 		if len(want) < len(all)*9/10 {
 			t.Fatalf("the repair keeps %d of %d events", len(want), len(all))
 		}

@@ -13,7 +13,7 @@ func TestOnlyTheKilledPartComesBackAndTheLedgerBalances(t *testing.T) {
 	for i, channel := range []string{"file", "memory"} {
 		t.Run(channel, func(t *testing.T) {
 			t.Parallel()
-			l := harness.NewLife(t, harness.Choices(t, 500+i), harness.LifeSettings{Channel: channel, Sinks: 2, Rotates: true})
+			l := harness.NewLogAgent(t, harness.Choices(t, 500+i), harness.LogAgentSettings{Channel: channel, Sinks: 2, Rotates: true})
 			n := harness.Start(t, filepath.Join(l.Dir, "stderr"), harness.Command(nil, "serve", "--data", l.Data(),
 				"--http", "127.0.0.1:0", "--kafka", "127.0.0.1:0", "--ready-json", "--allow-chaos", l.Conf))
 			n.MustBeReady()
@@ -21,7 +21,7 @@ func TestOnlyTheKilledPartComesBackAndTheLedgerBalances(t *testing.T) {
 			victims := []string{"agent/a1/source/r1", "agent/a1/channel/c1", "agent/a1/sink/k1", "agent/a1/sink/k2"}
 			want := map[string]int{}
 			seenWaiting := false
-			var last harness.Part
+			var last harness.Actor
 			out := int64(0)
 			t.Cleanup(func() {
 				if t.Failed() {
@@ -32,7 +32,7 @@ func TestOnlyTheKilledPartComesBackAndTheLedgerBalances(t *testing.T) {
 				harness.ExpectExit(t, 0, "", "actor", "kill", victim, "--server", l.Data())
 				want[victim]++
 				harness.Until(t, victim+" is back", func() bool {
-					p := harness.Parts(t, l.Data())[victim]
+					p := harness.Actors(t, l.Data())[victim]
 					last = p
 					seenWaiting = seenWaiting || p.State == "BACKOFF" && strings.Contains(p.Reason, "killed on purpose")
 					return p.State == "RUNNING" && p.Restarts == want[victim]
@@ -61,7 +61,7 @@ func TestOnlyTheKilledPartComesBackAndTheLedgerBalances(t *testing.T) {
 				out = harness.BytesIn(l.Outs()...)
 				return out == l.Feed.Bytes, out != before
 			})
-			for path, p := range harness.Parts(t, l.Data()) {
+			for path, p := range harness.Actors(t, l.Data()) {
 				if p.Restarts != want[path] {
 					t.Errorf("%s was restarted %d times, want %d", path, p.Restarts, want[path])
 				}
@@ -75,7 +75,7 @@ func TestOnlyTheKilledPartComesBackAndTheLedgerBalances(t *testing.T) {
 
 // mustBalance fails the test unless the ledger says that every line was
 // received and delivered, and nothing else.
-func mustBalance(l *harness.Life, n *harness.Node) {
+func mustBalance(l *harness.LogAgent, n *harness.Node) {
 	l.T.Helper()
 	var metrics string
 	sum := func(prefix string) (values []string) {
@@ -114,10 +114,10 @@ func mustBalance(l *harness.Life, n *harness.Node) {
 	}
 }
 
-func awaitIdleParts(t *testing.T, l *harness.Life) {
+func awaitIdleParts(t *testing.T, l *harness.LogAgent) {
 	t.Helper()
 	harness.Until(t, "every part runs and no message waits", func() bool {
-		for _, p := range harness.Parts(t, l.Data()) {
+		for _, p := range harness.Actors(t, l.Data()) {
 			if p.State != "RUNNING" || p.Mailbox != 0 {
 				return false
 			}

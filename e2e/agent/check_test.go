@@ -33,7 +33,7 @@ func TestTheCheckerFindsWhatIsLostTwiceAndWrong(t *testing.T) {
 			for i, text := range c.files {
 				harness.WriteFile(t, filepath.Join(dir, strconv.Itoa(i)), text)
 			}
-			v := harness.Judge(t, 3, dir)
+			v := harness.CheckOutput(t, 3, dir)
 			if got := strings.ReplaceAll(v.String(), dir, "DIR"); got != c.want {
 				t.Errorf("got\n%s\nwant\n%s", got, c.want)
 			}

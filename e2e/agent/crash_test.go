@@ -29,14 +29,14 @@ func testKills(t *testing.T, channel string, kills int) {
 	for i := range kills / killsPerLife {
 		t.Run(fmt.Sprintf("life%d", i), func(t *testing.T) {
 			t.Parallel()
-			s := harness.LifeSettings{Channel: channel, Sinks: 1, Rotates: i%2 == 1}
+			s := harness.LogAgentSettings{Channel: channel, Sinks: 1, Rotates: i%2 == 1}
 			if i%3 == 0 {
 				s.Sinks = 2
 			}
 			if channel == "file" {
 				s.Codec = []string{"", "zstd", "", "lz4", "zstd"}[i%5]
 			}
-			l := harness.NewLife(t, harness.Choices(t, i), s)
+			l := harness.NewLogAgent(t, harness.Choices(t, i), s)
 			l.Feed.Begin()
 			older, at := "", 1+l.Rnd.IntN(killsPerLife-1)
 			for k := 1; k <= killsPerLife; k++ {

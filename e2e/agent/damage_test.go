@@ -21,23 +21,23 @@ import (
 
 const channelLog = "channel/a1/c1"
 
-// covers says whether the doubts name the event with this offset.
-func covers(doubts []harness.Doubt, offset int) bool {
-	return slices.ContainsFunc(doubts, func(d harness.Doubt) bool {
+// covers says whether the losses name the event with this offset.
+func covers(losses []harness.PossibleLoss, offset int) bool {
+	return slices.ContainsFunc(losses, func(d harness.PossibleLoss) bool {
 		return d.Log == channelLog && d.First <= offset && offset < d.Next
 	})
 }
 
 // goOn starts an agent to whose store something was done. Either it is as if
-// nothing had happened, or the agent refuses, names what is in doubt and goes
+// nothing had happened, or the agent refuses, names what may be lost and goes
 // on after a repair, which names everything that does not come.
-func goOn(l *harness.Life, what string) (refused bool) {
+func goOn(l *harness.LogAgent, what string) (refused bool) {
 	l.T.Helper()
 	return goOnWith(l, l.Start(), what)
 }
 
 // goOnWith is goOn with an agent that may already run.
-func goOnWith(l *harness.Life, n *harness.Node, what string) (refused bool) {
+func goOnWith(l *harness.LogAgent, n *harness.Node, what string) (refused bool) {
 	l.T.Helper()
 	why := ""
 	if n.IsReady() {
@@ -50,7 +50,7 @@ func goOnWith(l *harness.Life, n *harness.Node, what string) (refused bool) {
 	}
 	if why == "" {
 		stopDamaged(l, n)
-		v := harness.Judge(l.T, l.Feed.Next, l.Outs()...)
+		v := harness.CheckOutput(l.T, l.Feed.Next, l.Outs()...)
 		totals.Records(v.Sent, len(v.Lost))
 		if !v.Clean() {
 			l.T.Errorf("%s: the agent started as if nothing were wrong, but %v\n%s", what, v, n.Messages())
@@ -58,21 +58,21 @@ func goOnWith(l *harness.Life, n *harness.Node, what string) (refused bool) {
 		return false
 	}
 	if !strings.Contains(why, "damaged") && !strings.Contains(why, "in doubt") {
-		l.T.Errorf("%s: refused without saying what is in doubt:\n%s", what, why)
+		l.T.Errorf("%s: refused without saying what may be lost:\n%s", what, why)
 	}
-	doubts := repair(l, what)
+	losses := repair(l, what)
 	n = l.Start()
 	if !n.IsReady() {
 		l.T.Fatalf("%s: the agent does not start after the repair: %v\n%s", what, n.Err, n.Messages())
 	}
-	untilQuiet(l, n)
+	untilDelivered(l, n)
 	n.Stop()
-	account(l, what, doubts)
+	account(l, what, losses)
 	return true
 }
 
 // stopDamaged stops an agent, which must exit with 0 unless it has found a damaged table.
-func stopDamaged(l *harness.Life, n *harness.Node) {
+func stopDamaged(l *harness.LogAgent, n *harness.Node) {
 	l.T.Helper()
 	n.Terminate()
 	want := 0
@@ -86,7 +86,7 @@ func stopDamaged(l *harness.Life, n *harness.Node) {
 
 // untilOutOrNamed waits until everything is out, or until the agent ends or
 // says that it cannot go on: then it is why.
-func untilOutOrNamed(l *harness.Life, n *harness.Node) (why string) {
+func untilOutOrNamed(l *harness.LogAgent, n *harness.Node) (why string) {
 	l.T.Helper()
 	harness.Until(l.T, "everything is out or the reason is told", func() bool {
 		if l.IsOut() {
@@ -112,26 +112,28 @@ func untilOutOrNamed(l *harness.Life, n *harness.Node) (why string) {
 }
 
 // repair makes the store one that opens again, and returns what it gave up.
-func repair(l *harness.Life, what string) []harness.Doubt {
+func repair(l *harness.LogAgent, what string) []harness.PossibleLoss {
 	l.T.Helper()
-	read := func(want int, args ...string) (doubts []harness.Doubt) {
+	read := func(want int, args ...string) (losses []harness.PossibleLoss) {
 		out, errs, code := harness.Call(l.T, append(args, "-o", "json")...)
-		var report struct{ Doubts []harness.Doubt }
-		if err := json.Unmarshal([]byte(out), &report); err != nil || code != want || len(report.Doubts) == 0 {
+		var report struct {
+			PossiblyLost []harness.PossibleLoss `json:"doubts"`
+		}
+		if err := json.Unmarshal([]byte(out), &report); err != nil || code != want || len(report.PossiblyLost) == 0 {
 			l.T.Errorf("%s: sluice %v: exit code %d, want %d; %v\n%s%s", what, args, code, want, err, out, errs)
 		}
-		return report.Doubts
+		return report.PossiblyLost
 	}
 	read(harness.ExitDisk, "check", l.Data())
 	read(harness.ExitDisk, "repair", l.Data())
 	return read(0, "repair", l.Data(), "--accept-loss")
 }
 
-// untilQuiet waits until the channel is empty and nothing comes out any more.
-func untilQuiet(l *harness.Life, n *harness.Node) {
+// untilDelivered waits until the channel is empty and nothing comes out any more.
+func untilDelivered(l *harness.LogAgent, n *harness.Node) {
 	l.T.Helper()
 	last, since := int64(-1), time.Now()
-	harness.Until(l.T, "the channel is empty and all is quiet", func() bool {
+	harness.Until(l.T, "the channel is empty and nothing more comes out", func() bool {
 		if sum := harness.BytesIn(l.Outs()...); sum != last || !strings.Contains(n.Get("/metrics"), `sluice_ledger_events{account="held",agent="a1",node="a1"} 0`) {
 			last, since = sum, time.Now()
 		}
@@ -141,18 +143,18 @@ func untilQuiet(l *harness.Life, n *harness.Node) {
 
 // account fails the test unless everything that is lost was named. What was
 // already delivered may come again after a repair.
-func account(l *harness.Life, what string, doubts []harness.Doubt) {
+func account(l *harness.LogAgent, what string, losses []harness.PossibleLoss) {
 	l.T.Helper()
-	v := harness.Judge(l.T, l.Feed.Next, l.Outs()...)
+	v := harness.CheckOutput(l.T, l.Feed.Next, l.Outs()...)
 	l.T.Logf("%s: after the repair: sent %d, lost %d, twice %d", what, v.Sent, len(v.Lost), len(v.Twice))
-	// A file of which the store has lost all memory is never cut: a line that was
+	// A file of which the store has lost all memory is never truncated: a line that was
 	// being written when the agent was killed stays as it is.
 	if len(v.Wrong) > v.Torn {
 		l.T.Errorf("%s: %v", what, v)
 	}
 	if l.Feed.Rotates { // events do not lie in the channel by their numbers
 		named := 0
-		for _, d := range doubts {
+		for _, d := range losses {
 			if d.Log == channelLog {
 				named += d.Next - d.First
 			}
@@ -160,15 +162,15 @@ func account(l *harness.Life, what string, doubts []harness.Doubt) {
 		totals.Records(v.Sent, max(0, len(v.Lost)-named))
 		totals.AllowedLoss(min(len(v.Lost), named))
 		if len(v.Lost) > named {
-			l.T.Errorf("%s: %d lines are lost, %d events were named: %v", what, len(v.Lost), named, doubts)
+			l.T.Errorf("%s: %d lines are lost, %d events were named: %v", what, len(v.Lost), named, losses)
 		}
 		return
 	}
-	unnamed := slices.DeleteFunc(v.Lost, func(id int) bool { return covers(doubts, id) })
+	unnamed := slices.DeleteFunc(v.Lost, func(id int) bool { return covers(losses, id) })
 	totals.Records(v.Sent, len(unnamed))
 	totals.AllowedLoss(len(v.Lost) - len(unnamed))
 	if len(unnamed) > 0 {
-		l.T.Errorf("%s: lost without being named: %s; named: %v", what, harness.Ranges(unnamed), doubts)
+		l.T.Errorf("%s: lost without being named: %s; named: %v", what, harness.Ranges(unnamed), losses)
 	}
 }
 
@@ -196,7 +198,7 @@ func replaceDir(t *testing.T, dir, by string) {
 
 // restoredOrFlipped puts the older copy in place of Badger's directory, or
 // flips a bit in it when there is none.
-func restoredOrFlipped(l *harness.Life, older string) (what string) {
+func restoredOrFlipped(l *harness.LogAgent, older string) (what string) {
 	l.T.Helper()
 	badger := filepath.Join(l.Data(), "badger")
 	if older != "" {
@@ -218,7 +220,7 @@ func restoredOrFlipped(l *harness.Life, older string) (what string) {
 // rest is a store at rest, with events in its channel, to which many things
 // can be done one after the other.
 type rest struct {
-	*harness.Life
+	*harness.LogAgent
 	sizes     map[string]int64 // of delivered files
 	positions []byte
 }
@@ -227,7 +229,7 @@ type rest struct {
 // as many put while the sink cannot write, and the agent stopped or killed.
 func newRest(t *testing.T, rnd *rand.Rand, clean bool, batch int) *rest {
 	t.Helper()
-	l := harness.NewLife(t, rnd, harness.LifeSettings{Channel: "file", Sinks: 1, Batch: batch})
+	l := harness.NewLogAgent(t, rnd, harness.LogAgentSettings{Channel: "file", Sinks: 1, Batch: batch})
 	put := func() {
 		for range 20 {
 			if err := l.Feed.Lines(75); err != nil {
@@ -255,7 +257,7 @@ func newRest(t *testing.T, rnd *rand.Rand, clean bool, batch int) *rest {
 	if clean {
 		n.Stop()
 	} else {
-		time.Sleep(300 * time.Millisecond) // the witness hears of it within 100 ms
+		time.Sleep(300 * time.Millisecond) // the durability checkpoint follows within 100 ms
 		n.Kill()
 	}
 	if err := os.Remove(out); err != nil {
@@ -264,7 +266,7 @@ func newRest(t *testing.T, rnd *rand.Rand, clean bool, batch int) *rest {
 	if err := os.Rename(away, out); err != nil {
 		t.Fatal(err)
 	}
-	r := &rest{Life: l, sizes: map[string]int64{}}
+	r := &rest{LogAgent: l, sizes: map[string]int64{}}
 	for _, file := range filesBelow(t, out) {
 		info, err := os.Stat(file)
 		if err != nil {
@@ -318,7 +320,7 @@ func filesBelow(t *testing.T, dir string) (files []string) {
 }
 
 // Whatever happens to a file of the store while nothing runs: what the channel
-// held is delivered, or named as in doubt.
+// held is delivered, or named as possibly lost.
 func TestDamageAtRestIsHarmlessOrNamed(t *testing.T) {
 	tier.Long(t)
 	part := 0
@@ -351,7 +353,7 @@ func TestDamageAtRestIsHarmlessOrNamed(t *testing.T) {
 					file := kinds[kind][rnd.IntN(len(kinds[kind]))]
 					what := fmt.Sprintf("%s: %s", file, harness.Harms[h].Name)
 					harness.Harm(t, rnd, filepath.Join(r.Data(), file), h)
-					if goOn(r.Life, what) {
+					if goOn(r.LogAgent, what) {
 						refused++
 					} else {
 						harmless++

@@ -50,7 +50,7 @@ func TestASyncThatFailsEndsTheNodeAndNothingIsLost(t *testing.T) {
 	for i, call := range []string{"fsync", "fdatasync", "msync"} {
 		t.Run(call, func(t *testing.T) {
 			t.Parallel()
-			l := harness.NewLife(t, harness.Choices(t, 470+i), harness.LifeSettings{Channel: "file", Sinks: 1, Rotates: true, Roll: 1})
+			l := harness.NewLogAgent(t, harness.Choices(t, 470+i), harness.LogAgentSettings{Channel: "file", Sinks: 1, Rotates: true, Roll: 1})
 			l.Feed.Begin()
 			for range harness.Times(1, 2, 10) {
 				n := l.Start()
@@ -83,7 +83,7 @@ func TestASyncThatFailsEndsTheNodeAndNothingIsLost(t *testing.T) {
 
 // flip turns one bit in the last third of what a file holds, in place: whoever
 // has it open sees it.
-func flip(l *harness.Life, path string) {
+func flip(l *harness.LogAgent, path string) {
 	l.T.Helper()
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
@@ -116,7 +116,7 @@ func TestDamageWhileTheAgentRunsIsHarmlessOrNamed(t *testing.T) {
 		t.Run(fmt.Sprintf("life%d", i), func(t *testing.T) {
 			t.Parallel()
 			large := i/2%2 == 0 // all events lie in the segment
-			l := harness.NewLife(t, harness.Choices(t, 2000+i), harness.LifeSettings{Channel: "file", Sinks: 1, Batch: map[bool]int{true: 1000, false: 10}[large]})
+			l := harness.NewLogAgent(t, harness.Choices(t, 2000+i), harness.LogAgentSettings{Channel: "file", Sinks: 1, Batch: map[bool]int{true: 1000, false: 10}[large]})
 			undo := block(t, l.Outs()[0])
 			l.Put(9000)
 			n := l.Start()

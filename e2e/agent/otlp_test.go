@@ -19,7 +19,7 @@ func TestOTLPRelaysTheLogRecordsOfTheSDKUnchanged(t *testing.T) {
 		t.Run(encoding, func(t *testing.T) {
 			_, in, _ := net.SplitHostPort(harness.FreeAddr(t))
 			_, out, _ := net.SplitHostPort(harness.FreeAddr(t))
-			l := harness.NewLife(t, harness.Choices(t, 1901), harness.LifeSettings{Channel: "file"})
+			l := harness.NewLogAgent(t, harness.Choices(t, 1901), harness.LogAgentSettings{Channel: "file"})
 			l.Configure("a1.sources.r1.type = otlp", "a1.sources.r1.port = "+in, "a1.sources.r1.token = t0ken",
 				"a1.channels.c1.capacity = 400", "a1.channels.c1.transactionCapacity = 100", "a1.channels.c1.keep-alive = 30",
 				"a1.sinks = k1", "a1.sinks.k1.type = otlp", "a1.sinks.k1.channel = c1", "a1.sinks.k1.endpoint = http://127.0.0.1:"+out, "a1.sinks.k1.encoding = "+encoding)

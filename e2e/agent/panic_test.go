@@ -73,7 +73,7 @@ func TestOnlyThePartThatPanicsRestartsAndTheLedgerBalances(t *testing.T) {
 		for j, channel := range []string{"file", "memory"} {
 			t.Run(bomb.name+"/"+channel, func(t *testing.T) {
 				t.Parallel()
-				l := harness.NewLife(t, harness.Choices(t, 450+10*j+i), harness.LifeSettings{Channel: channel, Sinks: 1, Rotates: true})
+				l := harness.NewLogAgent(t, harness.Choices(t, 450+10*j+i), harness.LogAgentSettings{Channel: channel, Sinks: 1, Rotates: true})
 				l.Configure("a1.sources.r1.interceptors = i1", "a1.sources.r1.interceptors.i1.type = static",
 					"a1.sources.r1.interceptors.i1.key = k", "a1.sources.r1.interceptors.i1.value = v")
 				fuse := filepath.Join(l.Dir, "bomb-")
@@ -85,7 +85,7 @@ func TestOnlyThePartThatPanicsRestartsAndTheLedgerBalances(t *testing.T) {
 				harness.WriteFile(t, fuse+bomb.name, "")
 				waits := false
 				harness.Until(t, bomb.path+" has panicked again and again", func() bool {
-					p := harness.Parts(t, l.Data())[bomb.path]
+					p := harness.Actors(t, l.Data())[bomb.path]
 					waits = waits || p.State == "BACKOFF" && strings.Contains(p.Reason, "on purpose: "+bomb.name)
 					return waits && p.Restarts >= 2
 				})
@@ -95,7 +95,7 @@ func TestOnlyThePartThatPanicsRestartsAndTheLedgerBalances(t *testing.T) {
 				l.Feed.End(t)
 				awaitIdleParts(t, l)
 				l.Await(n)
-				for path, p := range harness.Parts(t, l.Data()) {
+				for path, p := range harness.Actors(t, l.Data()) {
 					if path != bomb.path && p.Restarts != 0 {
 						t.Errorf("%s was restarted %d times, and had not panicked", path, p.Restarts)
 					}

@@ -73,7 +73,7 @@ func TestNothingIsLostOrRepeatedWhenThePlugIsPulled(t *testing.T) {
 	tier.Slow(t)
 	v := harness.NewVolume(t)
 	rnd := harness.Choices(t, 300)
-	l := harness.NewLifeIn(t, filepath.Join(v.Dir, "life"), rnd, harness.LifeSettings{Channel: "file", Sinks: 2})
+	l := harness.NewLogAgentIn(t, filepath.Join(v.Dir, "agent"), rnd, harness.LogAgentSettings{Channel: "file", Sinks: 2})
 	syscall.Sync() // the configuration was there long ago
 	number := 0
 	counts := map[int]int{} // lines of each file

@@ -51,7 +51,7 @@ func inode(t *testing.T, path string) uint64 {
 
 // isSettled says that the agent has noted in the position file that all of the
 // log is read and safe.
-func isSettled(l *harness.Life) bool {
+func isSettled(l *harness.LogAgent) bool {
 	var all []struct {
 		Inode uint64
 		Pos   int64
@@ -82,7 +82,7 @@ func TestALogThatBeginsAnewIsReadFromItsBegin(t *testing.T) {
 		for j, channel := range []string{"file", "memory"} {
 			t.Run(rewrite.name+"/"+channel, func(t *testing.T) {
 				t.Parallel()
-				l := harness.NewLife(t, harness.Choices(t, 480+10*j+i), harness.LifeSettings{Channel: channel, Sinks: 1})
+				l := harness.NewLogAgent(t, harness.Choices(t, 480+10*j+i), harness.LogAgentSettings{Channel: channel, Sinks: 1})
 				l.Configure("a1.sources.r1.writePosInterval = 20")
 				l.Put(500)
 				reused := 0
@@ -127,7 +127,7 @@ func TestALogThatIsRewrittenUnderAKilledAgentNeverRepeats(t *testing.T) {
 	for i, rewrite := range rewrites {
 		t.Run(rewrite.name, func(t *testing.T) {
 			t.Parallel()
-			l := harness.NewLife(t, harness.Choices(t, 500+i), harness.LifeSettings{Channel: "file", Sinks: 1})
+			l := harness.NewLogAgent(t, harness.Choices(t, 500+i), harness.LogAgentSettings{Channel: "file", Sinks: 1})
 			l.Put(100)
 			for range harness.Times(4, 8, 60) {
 				n := l.Start()
@@ -148,11 +148,11 @@ func TestALogThatIsRewrittenUnderAKilledAgentNeverRepeats(t *testing.T) {
 			l.Put(10) // the last lines are there to be read
 			last := l.Feed.Next - 1
 			harness.Until(t, "the last line is out", func() bool {
-				v := harness.Judge(t, l.Feed.Next, l.Outs()...)
+				v := harness.CheckOutput(t, l.Feed.Next, l.Outs()...)
 				return len(v.Lost) == 0 || v.Lost[len(v.Lost)-1] != last
 			})
 			n.Terminate()
-			v := harness.Judge(t, l.Feed.Next, l.Outs()...)
+			v := harness.CheckOutput(t, l.Feed.Next, l.Outs()...)
 			want := 0
 			if len(v.Lost) > 0 && n.Said("error: source a1.r1 lost about") == 1 {
 				want = 1

@@ -12,7 +12,7 @@ import (
 // A service manager may stop what it has just been told is ready.
 func TestWhoIsReadyStopsInOrder(t *testing.T) {
 	tier.Slow(t)
-	l := harness.NewLife(t, rand.New(rand.NewPCG(1, 1)), harness.LifeSettings{Channel: "memory", Sinks: 1})
+	l := harness.NewLogAgent(t, rand.New(rand.NewPCG(1, 1)), harness.LogAgentSettings{Channel: "memory", Sinks: 1})
 	interrupted := 130 // as shells expect it of what Ctrl-C ended
 	for _, s := range []syscall.Signal{syscall.SIGTERM, syscall.SIGTERM, syscall.SIGINT, syscall.SIGTERM} {
 		want := 0

@@ -36,7 +36,7 @@ func TestAKillAtAnyStepOfTheDiskLosesNothingAndTheNextStartWorks(t *testing.T) {
 		for j := range harness.Times(1, 1, 25) {
 			t.Run(fmt.Sprintf("%s/life%d", step.calls, j), func(t *testing.T) {
 				t.Parallel()
-				l := harness.NewLife(t, harness.Choices(t, 1000+100*i+j), harness.LifeSettings{Channel: "file", Sinks: 1, Rotates: true})
+				l := harness.NewLogAgent(t, harness.Choices(t, 1000+100*i+j), harness.LogAgentSettings{Channel: "file", Sinks: 1, Rotates: true})
 				l.Feed.Begin()
 				hit := 0
 				for range harness.Times(1, 4, 4) {
@@ -55,7 +55,7 @@ func TestAKillAtAnyStepOfTheDiskLosesNothingAndTheNextStartWorks(t *testing.T) {
 
 // killAt runs the agent until a thread begins one of the calls for the nth
 // time, kills it there, and says whether it came to that.
-func killAt(l *harness.Life, calls string, nth int) (hit bool) {
+func killAt(l *harness.LogAgent, calls string, nth int) (hit bool) {
 	l.T.Helper()
 	l.Wrap = []string{"strace", "-f", "-qq", "-o", "/dev/null", "-e", "trace=" + calls,
 		"-e", fmt.Sprintf("inject=%s:signal=KILL:when=%d", calls, nth)}
@@ -87,7 +87,7 @@ func killChildren(pid int) {
 }
 
 // runAndKillReady starts the agent, which must become ready, and kills it.
-func runAndKillReady(l *harness.Life) {
+func runAndKillReady(l *harness.LogAgent) {
 	l.T.Helper()
 	n := l.Start()
 	n.MustBeReady()

@@ -36,7 +36,7 @@ func TestWhatASinkCannotWriteWaitsUntilItCan(t *testing.T) {
 	for i, channel := range []string{"file", "memory"} {
 		t.Run(channel, func(t *testing.T) {
 			t.Parallel()
-			l := harness.NewLife(t, harness.Choices(t, 400+i), harness.LifeSettings{Channel: channel, Sinks: 1, Roll: 1})
+			l := harness.NewLogAgent(t, harness.Choices(t, 400+i), harness.LogAgentSettings{Channel: channel, Sinks: 1, Roll: 1})
 			undo := block(t, l.Outs()[0])
 			l.Put(2000)
 			n := l.Start()
@@ -62,13 +62,13 @@ func TestWhatASinkCannotWriteWaitsUntilItCan(t *testing.T) {
 
 func TestAFullVolumeOfTheStoreHoldsTheSourceUntilThereIsRoom(t *testing.T) {
 	tier.Long(t)
-	l := harness.NewLife(t, harness.Choices(t, 410), harness.LifeSettings{Channel: "file", Sinks: 1})
+	l := harness.NewLogAgent(t, harness.Choices(t, 410), harness.LogAgentSettings{Channel: "file", Sinks: 1})
 	harness.Small(t, l.Data(), "256m")
 	n := l.Start()
 	n.MustBeReady()
 	l.Put(1000)
 	l.Await(n)
-	ballast := harness.Fill(t, l.Data(), 1<<20)
+	filler := harness.Fill(t, l.Data(), 1<<20)
 	for range 10 {
 		l.Put(200)
 		time.Sleep(20 * time.Millisecond)
@@ -77,14 +77,14 @@ func TestAFullVolumeOfTheStoreHoldsTheSourceUntilThereIsRoom(t *testing.T) {
 	if !strings.Contains(n.Get("/livez"), "ok") {
 		t.Error("the node does not live on a full volume")
 	}
-	if err := os.Remove(ballast); err != nil {
+	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)
 	}
 	l.Await(n)
 	n.UntilReady()
 
 	// Full again, and killed: it starts on a full volume, or says what is wrong.
-	ballast = harness.Fill(t, l.Data(), 1<<20)
+	filler = harness.Fill(t, l.Data(), 1<<20)
 	l.Put(500)
 	n.Kill()
 	n = l.Start()
@@ -93,7 +93,7 @@ func TestAFullVolumeOfTheStoreHoldsTheSourceUntilThereIsRoom(t *testing.T) {
 	} else if !strings.Contains(n.Messages(), "space") {
 		t.Errorf("refused on a full volume for another reason: %v\n%s", n.Err, n.Messages())
 	}
-	if err := os.Remove(ballast); err != nil {
+	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)
 	}
 	select {
@@ -108,23 +108,23 @@ func TestAFullVolumeOfASinkHoldsEverythingUntilThereIsRoom(t *testing.T) {
 	tier.Slow(t)
 	for i, channel := range []string{"file", "memory"} {
 		t.Run(channel, func(t *testing.T) {
-			l := harness.NewLife(t, harness.Choices(t, 420+i), harness.LifeSettings{Channel: channel, Sinks: 1, Roll: 1})
+			l := harness.NewLogAgent(t, harness.Choices(t, 420+i), harness.LogAgentSettings{Channel: channel, Sinks: 1, Roll: 1})
 			out := l.Outs()[0]
 			harness.Small(t, out, "32m")
 			n := l.Start()
 			n.MustBeReady()
 			l.Put(1000)
 			l.Await(n)
-			ballast := harness.Fill(t, out, 0)
+			filler := harness.Fill(t, out, 0)
 			l.Put(2000)
 			n.UntilReason("503", "sink/k1", "no space left")
 			l.Put(1000)
-			if err := os.Truncate(ballast, 0); err != nil {
+			if err := os.Truncate(filler, 0); err != nil {
 				t.Fatal(err)
 			}
 			l.Await(n)
 			n.UntilReady()
-			if err := os.Remove(ballast); err != nil {
+			if err := os.Remove(filler); err != nil {
 				t.Fatal(err)
 			}
 			l.MustBeWhole(l.Finish(n))
@@ -133,7 +133,7 @@ func TestAFullVolumeOfASinkHoldsEverythingUntilThereIsRoom(t *testing.T) {
 }
 
 func TestABadFileOrNoneLeavesTheOldConfigurationRunning(t *testing.T) {
-	l := harness.NewLife(t, harness.Choices(t, 430), harness.LifeSettings{Channel: "file", Sinks: 1, Batch: 10})
+	l := harness.NewLogAgent(t, harness.Choices(t, 430), harness.LogAgentSettings{Channel: "file", Sinks: 1, Batch: 10})
 	good, err := os.ReadFile(l.Conf)
 	if err != nil {
 		t.Fatal(err)
@@ -172,7 +172,7 @@ func TestABadFileOrNoneLeavesTheOldConfigurationRunning(t *testing.T) {
 	_ = n.Cmd.Process.Signal(syscall.SIGHUP)
 	moves("without a file")
 
-	// Good ones, one after the other, under load: parts come and go.
+	// Good ones, one after the other, under load: components come and go.
 	for i := range harness.Times(3, 5, 50) {
 		text := regexp.MustCompile(`(sources\.r1\.batchSize) = \d+`).ReplaceAllString(string(good), "$1 = 77")
 		if i%2 == 1 {
@@ -195,7 +195,7 @@ func TestStoppingInOrderLosesAndRepeatsNothing(t *testing.T) {
 	for i, channel := range []string{"file", "memory"} {
 		t.Run(channel, func(t *testing.T) {
 			t.Parallel()
-			l := harness.NewLife(t, harness.Choices(t, 440+i), harness.LifeSettings{Channel: channel, Sinks: 1 + i%2, Rotates: true})
+			l := harness.NewLogAgent(t, harness.Choices(t, 440+i), harness.LogAgentSettings{Channel: channel, Sinks: 1 + i%2, Rotates: true})
 			l.Feed.Begin()
 			for range harness.Times(3, 6, 60) {
 				n := l.Start()

@@ -117,7 +117,7 @@ func TestLoweringTheReplicaCountIsWarnedOf(t *testing.T) {
 	}
 }
 
-// The first release wrote no owner file, so its directories are judged by their metadata.
+// The first release wrote no owner file, so its directories are identified by their metadata.
 func TestSwappedDirectoriesOfTheReleaseAreRefused(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

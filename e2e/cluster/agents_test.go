@@ -118,7 +118,7 @@ func (r *roaming) await() harness.Verdict {
 	}()
 	harness.UntilStill(r.c.T, "every line is delivered", func() (done, moved bool) {
 		before := len(v.Lost)
-		v = harness.Judge(r.c.T, r.feed.Next, r.out)
+		v = harness.CheckOutput(r.c.T, r.feed.Next, r.out)
 		return len(v.Lost) == 0, len(v.Lost) < before
 	})
 	return v
@@ -237,7 +237,7 @@ func TestANodeIsRemovedOnceItsAgentsHaveDeliveredWhatTheyHold(t *testing.T) {
 		t.Fatal(err)
 	}
 	harness.ExpectExit(t, 0, "", "cluster", "remove", was.Name(), "--server", server, "--wait", "60s")
-	if v := harness.Judge(t, r.feed.Next, r.out); len(v.Lost) > 0 {
+	if v := harness.CheckOutput(t, r.feed.Next, r.out); len(v.Lost) > 0 {
 		t.Errorf("when the node is removed: %v", v)
 	}
 	if is := r.host(); is == was {

@@ -68,7 +68,7 @@ func TestCatalogueClockJumps(t *testing.T) {
 	tr.Judge()
 	g.AwaitAll(tr)
 	leave()
-	g.Judge()
+	g.Verify()
 	c.StopAll()
 }
 

@@ -74,7 +74,7 @@ func TestCatalogueFrozenGroupMemberLosesItsPartitions(t *testing.T) {
 	tr.Judge()
 	g.AwaitAll(tr)
 	leave()
-	g.Judge()
+	g.Verify()
 	c.StopAll()
 }
 
@@ -117,7 +117,7 @@ func TestCatalogueEveryKindOfBrokerActorIsKilled(t *testing.T) {
 
 	numbers, killed := regexp.MustCompile(`\d+`), map[string]bool{}
 	for _, m := range c.Nodes[1:] {
-		tree := harness.Parts(t, m.Data)
+		tree := harness.Actors(t, m.Data)
 		for _, path := range slices.Sorted(maps.Keys(tree)) {
 			kind := numbers.ReplaceAllString(path, "N")
 			if path == "" || killed[kind] {
@@ -129,7 +129,7 @@ func TestCatalogueEveryKindOfBrokerActorIsKilled(t *testing.T) {
 			}
 			killed[kind] = true
 			harness.Until(t, path+" is restarted or gone", func() bool {
-				p, exists := harness.Parts(t, m.Data)[path]
+				p, exists := harness.Actors(t, m.Data)[path]
 				return !exists || p.State == "RUNNING" && p.Restarts > tree[path].Restarts
 			})
 			tr.Heals()
@@ -140,6 +140,6 @@ func TestCatalogueEveryKindOfBrokerActorIsKilled(t *testing.T) {
 	tr.Judge()
 	g.AwaitAll(tr)
 	leave()
-	g.Judge()
+	g.Verify()
 	c.StopAll()
 }

@@ -135,8 +135,8 @@ func catalogueExited(n *harness.Node) bool {
 	}
 }
 
-// catalogueMustBlameDisk expects a node that has exited to have named a disk error.
-func catalogueMustBlameDisk(n *harness.Node, reason string) {
+// catalogueMustReportDiskError expects a node that has exited to have named a disk error.
+func catalogueMustReportDiskError(n *harness.Node, reason string) {
 	n.T.Helper()
 	if code := n.ExitCode(); code != harness.ExitDisk || !strings.Contains(n.Messages(), reason) {
 		n.T.Errorf("the node exited with %d, want %d and %q\n%s", code, harness.ExitDisk, reason, n.Messages())
@@ -154,7 +154,7 @@ func TestCatalogueFailedFsyncStopsOneNodeOfThree(t *testing.T) {
 		eio := catalogueInject(leader, catalogueSyncCalls, "error=EIO:when=1")
 		harness.Until(t, "the node exits", func() bool { return catalogueExited(n) })
 		eio.end()
-		catalogueMustBlameDisk(n, "input/output error")
+		catalogueMustReportDiskError(n, "input/output error")
 		tr.Heals()
 		leader.Start()
 		c.AwaitInSync("orders", 3, 3)
@@ -261,7 +261,7 @@ func TestCatalogueCorruptReplicaIsRefilled(t *testing.T) {
 		}
 		t.Logf("%s: %s: check exits with %d; the node starts: %t", file, harness.Harms[h].Name, checked, started)
 		if !started {
-			catalogueMustBlameDisk(n, "damaged")
+			catalogueMustReportDiskError(n, "damaged")
 			harness.ExpectExit(t, 0, "", "repair", m.Data, "--accept-loss")
 			m.Start()
 		}

@@ -159,7 +159,7 @@ func TestCatalogueVolumeWithoutInodes(t *testing.T) {
 		}
 		return catalogueExited(n)
 	})
-	catalogueMustBlameDisk(n, "no space left")
+	catalogueMustReportDiskError(n, "no space left")
 	harness.Must(t, os.RemoveAll(hoard))
 	m.Start()
 	tr.Heals()

@@ -70,7 +70,7 @@ func TestCatalogueFlappingLinks(t *testing.T) {
 		}
 		tr.Load.Mark()
 		tr.Heals()
-		tr.Gap("after the flapping", cutGap)
+		tr.Gap("after the flapping", isolationGap)
 		c.AwaitInSync("orders", 3, 3)
 	}
 	tr.Judge()
@@ -94,7 +94,7 @@ func TestCatalogueLinksFailOneByOneAndHealInAnotherOrder(t *testing.T) {
 		}
 		tr.Load.Mark()
 		tr.Heals()
-		tr.Gap("after the last link healed", cutGap)
+		tr.Gap("after the last link healed", isolationGap)
 		c.AwaitInSync("orders", 3, 3)
 	}
 	tr.Judge()

@@ -58,28 +58,28 @@ func TestChaosNetworkFaultsTakeEffectAndEnd(t *testing.T) {
 	t.Parallel()
 	c := harness.NewCluster(t, harness.ClusterSettings{})
 	tr := c.Begin(harness.Choices(t, 2200), "orders", 1, 3)
-	cut := c.Leader("orders", 0)
-	a, b := c.Others(cut)[0], c.Others(cut)[1]
+	isolated := c.Leader("orders", 0)
+	a, b := c.Others(isolated)[0], c.Others(isolated)[1]
 
-	a.Do("chaos", "partition", cut.Name(), "--for", "1h", "--detach")
-	chaosSees(a, cut, 0)
-	chaosSees(cut, b, 0)
-	chaosAwait(cut, `sluice_chaos_faults_active\{kind="partition".*\} 1`)
+	a.Do("chaos", "partition", isolated.Name(), "--for", "1h", "--detach")
+	chaosSees(a, isolated, 0)
+	chaosSees(isolated, b, 0)
+	chaosAwait(isolated, `sluice_chaos_faults_active\{kind="partition".*\} 1`)
 	tr.Flows(100)
-	want := []string{fmt.Sprintf("partition %s | %s,%s @ n1,n2,n3", cut.Name(), a.Name(), b.Name())}
-	if inside, outside := chaosFaults(cut), chaosFaults(b); !slices.Equal(inside, want) || !slices.Equal(outside, want) {
+	want := []string{fmt.Sprintf("partition %s | %s,%s @ n1,n2,n3", isolated.Name(), a.Name(), b.Name())}
+	if inside, outside := chaosFaults(isolated), chaosFaults(b); !slices.Equal(inside, want) || !slices.Equal(outside, want) {
 		t.Errorf("status is %q on one side and %q on the other, want %q", inside, outside, want)
 	}
-	cut.Do("chaos", "heal")
-	chaosSees(a, cut, 1)
+	isolated.Do("chaos", "heal")
+	chaosSees(a, isolated, 1)
 
-	a.Do("chaos", "drop", b.Name(), "--from", cut.Name(), "--percent", "100", "--for", "1h", "--detach")
+	a.Do("chaos", "drop", b.Name(), "--from", isolated.Name(), "--percent", "100", "--for", "1h", "--detach")
 	chaosAwait(b, `sluice_node_unhealthy\{cause="broken_link".*\} 1`)
-	chaosSees(b, cut, 1) // through a
+	chaosSees(b, isolated, 1) // through a
 	chaosSees(b, a, 1)
-	cut.Do("chaos", "heal")
+	isolated.Do("chaos", "heal")
 	chaosAwait(b, `sluice_node_unhealthy\{cause="broken_link".*\} 0`)
-	chaosSees(b, cut, 1)
+	chaosSees(b, isolated, 1)
 
 	// Every acknowledgement needs a message to a follower and one back.
 	a.Do("chaos", "delay", "--delay", "150ms", "--for", "1h", "--detach")

@@ -171,7 +171,7 @@ func (h *diskHistory) draw(i int) (diskKind, string) {
 	case olderDisk:
 		return kind, h.copyOf(h.snapshots[h.rnd.IntN(len(h.snapshots))][i])
 	case partialDisk:
-		return kind, h.cutShort(h.copyOf(h.right[i]))
+		return kind, h.truncateFiles(h.copyOf(h.right[i]))
 	}
 	return rightDisk, h.right[i]
 }

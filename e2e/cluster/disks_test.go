@@ -148,13 +148,13 @@ func (w *largeRecords) during(t *testing.T, fault func()) {
 
 func mustBeEven(m *harness.Member, volumes []*harness.Volume) {
 	var shares []float64
-	var figures []string
+	var stats []string
 	for _, v := range volumes {
 		used, size := v.Usage()
 		shares = append(shares, float64(used)/float64(size))
-		figures = append(figures, fmt.Sprintf("%d of %d MiB (%d replicas)", used>>20, size>>20, describeDisk(m, v).Replicas))
+		stats = append(stats, fmt.Sprintf("%d of %d MiB (%d replicas)", used>>20, size>>20, describeDisk(m, v).Replicas))
 	}
-	m.C.T.Logf("%s uses %s", m.Name(), strings.Join(figures, ", "))
+	m.C.T.Logf("%s uses %s", m.Name(), strings.Join(stats, ", "))
 	if slices.Max(shares)-slices.Min(shares) > unevenMax {
 		m.C.T.Errorf("the volumes of %s are filled to %.2f, want at most %.2f between them", m.Name(), shares, unevenMax)
 	}
@@ -191,8 +191,8 @@ func TestNineDisksFillEvenlyAndOneFailsOneFillsAndOneIsRemoved(t *testing.T) {
 	harness.Until(t, "no replica needs the failed disk", func() bool { return describeDisk(n1, failed).Replicas == 0 })
 	awaitRecovery()
 
-	var ballast string
-	load.during(t, func() { ballast = full.Exhaust() })
+	var filler string
+	load.during(t, func() { filler = full.Exhaust() })
 	awaitHealthNames(n3, full, "full") // a warning; the exit code is the failed disk's
 	awaitRecovery()
 
@@ -215,7 +215,7 @@ func TestNineDisksFillEvenlyAndOneFailsOneFillsAndOneIsRemoved(t *testing.T) {
 
 	n1.Do("disk", "remove", failed.Dir)
 	failed.Unmount()
-	harness.Must(t, os.Remove(ballast))
+	harness.Must(t, os.Remove(filler))
 	n1.Do("cluster", "health", "--all", "--wait", "60s") // so no node has stopped: none was started again
 
 	c.StopAll()

@@ -61,7 +61,7 @@ func (s linkedSite) follow(primary linkedSite) string {
 	return harness.ExpectExit(s.C.T, 0, "mirrors", "link", "reverse", "main", "--from", primary.Kafka, "--server", s.Data)
 }
 
-func TestAFailbackCutsOnlyWhatDiffers(t *testing.T) {
+func TestAFailbackTruncatesOnlyWhatDiffers(t *testing.T) {
 	t.Parallel()
 	east, west := newLinkedSite(t), newLinkedSite(t)
 	east.C.Create("orders", 1, 1)

@@ -16,10 +16,10 @@ import (
 // Bounds of the silence of a partition, with room for a machine that is busy
 // with other tests; the tests log what they were.
 const (
-	killGap  = 6 * time.Second  // its leader was killed
-	cutGap   = 10 * time.Second // its leader was cut off or stopped
-	drainGap = 2 * time.Second  // its leader was told to stop
-	moveGap  = 5 * time.Second  // replicas have come back: its leader is elected anew
+	killGap      = 6 * time.Second  // its leader was killed
+	isolationGap = 10 * time.Second // its leader was cut off or stopped
+	drainGap     = 2 * time.Second  // its leader was told to stop
+	moveGap      = 5 * time.Second  // replicas have come back: its leader is elected again
 )
 
 // The smallest story of three nodes: what was acknowledged is there when the
@@ -101,7 +101,7 @@ func TestALeaderThatWasStoppedForAWhileAcknowledgesNothingOfItsOwn(t *testing.T)
 		leader := c.Leader("orders", rnd.Int32N(3))
 		leader.Pause()
 		tr.Heals()
-		tr.Gap("SIGSTOP of "+leader.Name(), cutGap)
+		tr.Gap("SIGSTOP of "+leader.Name(), isolationGap)
 		time.Sleep(time.Duration(rnd.IntN(harness.Times(1000, 2000, 20_000))) * time.Millisecond)
 		leader.Resume()
 		tr.Flows(300)
@@ -154,7 +154,7 @@ func TestNothingIsLostWhenTheNetworkIsCut(t *testing.T) {
 				time.Sleep(2 * time.Second) // until then who leads may not have noticed
 				if way.serving {
 					tr.Heals()
-					tr.Gap(way.name, cutGap)
+					tr.Gap(way.name, isolationGap)
 				} else {
 					time.Sleep(2 * time.Second)
 				}
@@ -175,14 +175,14 @@ func TestANodeIsNotReadyWhileItIsFenced(t *testing.T) {
 	t.Parallel()
 	c := harness.NewCluster(t, harness.ClusterSettings{Proxied: true})
 	n := c.Nodes[3].Is()
-	for _, part := range []func(){
+	for _, isolate := range []func(){
 		func() { c.Links.Around(3, harness.Cut) },
 		func() { // it hears and is not heard
 			c.Links.Set(3, 1, harness.Silent)
 			c.Links.Set(3, 2, harness.Silent)
 		},
 	} {
-		part()
+		isolate()
 		n.UntilReason(`"ready":false`, "this node")
 		c.Links.Heal()
 		n.UntilReady()
@@ -313,12 +313,12 @@ func TestANodeWithAFullVolumeStepsDownAndComesBack(t *testing.T) {
 	tr := c.Begin(rnd, "orders", 6, 3)
 	for range harness.Times(1, 1, 20) {
 		tr.Load.Mark()
-		ballast := harness.Fill(t, m.Data, 1<<20)
+		filler := harness.Fill(t, m.Data, 1<<20)
 		m.Is().UntilReason("503", "space")
 		tr.Heals()
-		tr.Gap("a full volume on "+m.Name(), cutGap)
+		tr.Gap("a full volume on "+m.Name(), isolationGap)
 		harness.Until(t, m.Name()+" leads nothing", func() bool { return c.Leads("orders")[m.Number] == 0 })
-		if err := os.Remove(ballast); err != nil {
+		if err := os.Remove(filler); err != nil {
 			t.Fatal(err)
 		}
 		m.Is().UntilReady()

@@ -40,13 +40,13 @@ func TestAFleetWorksOnAfterItsActorsAreKilled(t *testing.T) {
 // killActors kills actors of the process whose data is in dir, and waits for their restarts.
 func killActors(t *testing.T, dir string, paths ...string) {
 	t.Helper()
-	before := harness.Parts(t, dir)
+	before := harness.Actors(t, dir)
 	for _, path := range paths {
 		harness.ExpectExit(t, 0, "done", "actor", "kill", path, "--server", dir)
 	}
 	for _, path := range paths {
 		harness.Until(t, path+" runs again", func() bool {
-			now := harness.Parts(t, dir)[path]
+			now := harness.Actors(t, dir)[path]
 			return now.State == "RUNNING" && now.Restarts > before[path].Restarts
 		})
 	}

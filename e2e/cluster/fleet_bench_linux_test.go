@@ -31,8 +31,8 @@ func TestWhatEdgeHostsCost(t *testing.T) {
 	}
 	f := newEdgeFleet(t, 3, "127.0.0.1")
 	f.run(0, "", "deploy", f.topology("role=web", "role=r0"))
-	total := func(figure func(*harness.BenchNode) float64) (sum float64) {
-		for _, value := range (&largeCluster{Cluster: f.Cluster}).each(figure) {
+	total := func(metric func(*harness.BenchNode) float64) (sum float64) {
+		for _, value := range (&largeCluster{Cluster: f.Cluster}).each(metric) {
 			sum += value
 		}
 		return sum

@@ -91,7 +91,7 @@ func TestOneFullNodeOfThreeIsNamedDrainedAndEmptied(t *testing.T) {
 	other.Do("bench", "produce", "-t", "orders", "--records", "30000")
 	c.AwaitInSync("orders", 3, 3)
 
-	ballast := harness.Fill(t, full.Data, 0)
+	filler := harness.Fill(t, full.Data, 0)
 	harness.Until(t, "the full node leads nothing", func() bool {
 		var info struct{ Controller int }
 		other.Ask(&info, "cluster", "info")
@@ -109,7 +109,7 @@ func TestOneFullNodeOfThreeIsNamedDrainedAndEmptied(t *testing.T) {
 	other.Do("topic", "trim", "orders", "--before", "end", "--yes")
 	harness.Until(t, "the full follower frees the space", func() bool { return harness.BytesIn(filepath.Join(full.Data, "segments")) < 1<<20 })
 
-	if err := os.Remove(ballast); err != nil {
+	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)
 	}
 	other.Do("cluster", "health", "--all", "--wait", "60s")
@@ -119,7 +119,7 @@ func TestOneFullNodeOfThreeIsNamedDrainedAndEmptied(t *testing.T) {
 func TestSinksDrainAFileChannelOnAFullVolume(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	l := harness.NewLife(t, harness.Choices(t, 440), harness.LifeSettings{Channel: "file", Sinks: 1, Roll: 1})
+	l := harness.NewLogAgent(t, harness.Choices(t, 440), harness.LogAgentSettings{Channel: "file", Sinks: 1, Roll: 1})
 	out := l.Outs()[0]
 	harness.Small(t, l.Data(), "256m")
 	harness.Small(t, out, "32m")

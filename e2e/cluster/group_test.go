@@ -57,6 +57,6 @@ func TestAGroupReadsEverythingWhileItsCoordinatorIsKilled(t *testing.T) {
 	}
 	stop()
 	watching.Wait()
-	g.Judge()
+	g.Verify()
 	c.StopAll()
 }

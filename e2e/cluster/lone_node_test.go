@@ -94,8 +94,8 @@ func (n *loneNode) copyOver(from, to string) {
 	harness.Must(n.t, n.shell("cp", "-a", "--remove-destination", from+"/.", to))
 }
 
-// cutShort deletes or truncates some files of a copy.
-func (n *loneNode) cutShort(disk string) string {
+// truncateFiles deletes or truncates some files of a copy.
+func (n *loneNode) truncateFiles(disk string) string {
 	files := slices.Sorted(maps.Keys(n.contents(disk)))
 	for range 1 + n.rnd.IntN(2) {
 		path := filepath.Join(n.dir, disk, files[n.rnd.IntN(len(files))])
@@ -163,7 +163,7 @@ func (n *loneNode) awaitHealthy() {
 	n.do("cluster", "health", "--wait", "60s")
 }
 
-// awaitVerdict waits until the node is healthy, and returns "", or until health blames a disk.
+// awaitVerdict waits until the node is healthy, and returns "", or until health names a failed disk.
 func (n *loneNode) awaitVerdict() (report string) {
 	harness.Until(n.t, "the node is healthy, or names a disk", func() bool {
 		out, errs, code := harness.Call(n.t, "cluster", "health", "--server", n.bay(0))

@@ -15,7 +15,7 @@ import (
 
 // One node of four never comes back. After a while, and not before, the others have
 // all that it had, and can do without one more.
-func TestTheReplicasOfANodeThatStaysDeadAreMadeAnew(t *testing.T) {
+func TestTheReplicasOfANodeThatStaysDeadAreRecreated(t *testing.T) {
 	tier.Full(t)
 	t.Parallel()
 	const lostAfter = 15 * time.Second
@@ -33,7 +33,7 @@ func TestTheReplicasOfANodeThatStaysDeadAreMadeAnew(t *testing.T) {
 	}
 	harness.Until(t, "no replica is on "+dead.Name(), func() bool { return standings(c.Others(dead)[0])[dead.Number].Replicas == 0 })
 	c.AwaitInSync("orders", 8, 3)
-	t.Logf("%d replicas are made anew %d ms after the kill", before[dead.Number], time.Since(from).Milliseconds())
+	t.Logf("%d replicas are recreated %d ms after the kill", before[dead.Number], time.Since(from).Milliseconds())
 	tr.Heals()
 	tr.Gap(dead.Name()+" stays dead", killGap)
 

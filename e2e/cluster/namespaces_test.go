@@ -49,7 +49,7 @@ func TestNothingIsLostWhenPacketsVanish(t *testing.T) {
 				way.cut(m, victim, victim%3+1, (victim+1)%3+1)
 				time.Sleep(2 * time.Second) // until then who leads may not have noticed
 				tr.Heals()
-				tr.Gap(way.name, cutGap)
+				tr.Gap(way.name, isolationGap)
 				time.Sleep(time.Duration(rnd.IntN(harness.Times(1000, 2000, 20_000))) * time.Millisecond)
 				m.Unmute(3)
 				t.Logf("healed: every partition acknowledges after %d ms", tr.Heals().Milliseconds())

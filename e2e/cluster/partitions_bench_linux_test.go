@@ -93,20 +93,20 @@ type largeCluster struct {
 	benchmark  bool
 }
 
-// each reads a figure of every node; 0 for one that does not run.
-func (c *largeCluster) each(figure func(*harness.BenchNode) float64) []float64 {
+// each reads a metric of every node; 0 for one that does not run.
+func (c *largeCluster) each(metric func(*harness.BenchNode) float64) []float64 {
 	values := make([]float64, len(c.Nodes)-1)
 	for i, m := range c.Nodes[1:] {
 		if n := m.Is(); n != nil {
-			values[i] = figure(&harness.BenchNode{B: c.T, PID: n.Cmd.Process.Pid})
+			values[i] = metric(&harness.BenchNode{B: c.T, PID: n.Cmd.Process.Pid})
 		}
 	}
 	return values
 }
 
-// growth is by how much a figure of every node exceeds before, divided by per.
-func (c *largeCluster) growth(figure func(*harness.BenchNode) float64, before []float64, per float64) []float64 {
-	values := c.each(figure)
+// growth is by how much a metric of every node exceeds before, divided by per.
+func (c *largeCluster) growth(metric func(*harness.BenchNode) float64, before []float64, per float64) []float64 {
+	values := c.each(metric)
 	for i := range values {
 		values[i] = max(0, values[i]-before[i]) / per
 	}

@@ -41,7 +41,7 @@ func TestPartitionsAreAddedUnderLoad(t *testing.T) {
 	for _, leave := range members {
 		leave()
 	}
-	g.Judge()
+	g.Verify()
 	c.StopAll()
 }
 

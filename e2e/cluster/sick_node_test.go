@@ -112,7 +112,7 @@ func TestLeadersStayWhereAllDisksAreEquallySlow(t *testing.T) {
 	c.StopAll()
 }
 
-func TestALeaderWhoseActorIsDownGivesWayAndIsNamed(t *testing.T) {
+func TestALeaderWhoseActorIsDownIsReplacedAndNamed(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	c := harness.NewCluster(t, harness.ClusterSettings{})

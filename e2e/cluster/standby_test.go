@@ -42,8 +42,8 @@ func endTerm(tr *harness.Trial) (term primaryTerm) {
 	return term
 }
 
-// judgeTerms gives the checker each term's range of offsets, since each load numbers its records from 0.
-func judgeTerms(c *harness.Cluster, topic string, terms ...primaryTerm) {
+// verifyTerms gives the checker each term's range of offsets, since each load numbers its records from 0.
+func verifyTerms(c *harness.Cluster, topic string, terms ...primaryTerm) {
 	c.T.Helper()
 	all, from := readTopic(c, topic), make([]int64, 3)
 	for n, term := range terms {
@@ -80,7 +80,7 @@ func (term primaryTerm) excuse() (missing []string) {
 	return missing
 }
 
-func TestAStandbyTakesOverAndGivesBack(t *testing.T) {
+func TestAStandbyTakesOverAndFailsBack(t *testing.T) {
 	tier.Full(t)
 	t.Parallel()
 	rnd, east, west := harness.Choices(t, 3800), harness.NewCluster(t, harness.ClusterSettings{}), harness.NewCluster(t, harness.ClusterSettings{})
@@ -184,7 +184,7 @@ agents:
 	if t.Logf("%d records are missing, and failover knew of %d", len(missing), reported); reported <= 0 || reported > int64(len(missing)) {
 		t.Errorf("failover must report a part of them: %+v", failover)
 	}
-	judgeTerms(west, "orders", first)
+	verifyTerms(west, "orders", first)
 	event(west, "2 in the west")
 	west.Nodes[1].Do("user", "delete", "alice", "--yes")
 	west.Nodes[1].Do("user", "create", "bob", "--generate")
@@ -214,7 +214,7 @@ agents:
 	third := endTerm(tr)
 	equal(west)
 	for _, c := range []*harness.Cluster{east, west} {
-		judgeTerms(c, "orders", first, second, third)
-		judgeTerms(c, "payments", paid)
+		verifyTerms(c, "orders", first, second, third)
+		verifyTerms(c, "payments", paid)
 	}
 }

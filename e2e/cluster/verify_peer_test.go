@@ -11,7 +11,7 @@ import (
 	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
-func TestVerifyJudgesApacheKafka(t *testing.T) {
+func TestVerifyChecksApacheKafka(t *testing.T) {
 	tier.Full(t)
 	kafka := peers.Start(t, "kafka")
 	client := harness.NewClient(t, append(harness.Patient(), kgo.SeedBrokers(kafka.Values["plaintext"]))...)

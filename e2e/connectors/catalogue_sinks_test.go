@@ -20,7 +20,7 @@ func TestCatalogueHTTPSinkOutlastsAFailingServer(t *testing.T) {
 	tier.Full(t)
 	t.Parallel()
 	addr := harness.FreeAddr(t)
-	l := harness.NewLife(t, harness.Choices(t, 2750), harness.LifeSettings{Channel: "file", Sinks: 1})
+	l := harness.NewLogAgent(t, harness.Choices(t, 2750), harness.LogAgentSettings{Channel: "file", Sinks: 1})
 	l.Env = []string{"NO_PROXY=*"}
 	l.Put(200)
 	failsWith := func(host, reason string) *harness.Node {

@@ -36,7 +36,7 @@ func TestTheClickHouseRecipeWaitsOutMistakesAndSetsBadRowsAside(t *testing.T) {
 	db := peers.Start(t, "clickhouse")
 	page, err := os.ReadFile("../../docs/pipelines/http.md")
 	harness.Must(t, err)
-	l := harness.NewLife(t, harness.Choices(t, 1), harness.LifeSettings{Channel: "file"})
+	l := harness.NewLogAgent(t, harness.Choices(t, 1), harness.LogAgentSettings{Channel: "file"})
 	log := filepath.Join(l.Dir, "app.json")
 	recipe := strings.NewReplacer("http://clickhouse:8123", db.Values["url"], "/var/log/app/app.json", log).
 		Replace(string(regexp.MustCompile("# clickhouse.conf[^`]*").Find(page)))

@@ -97,9 +97,9 @@ func (s *searchIndexes) mustHoldEach(lines, times int) {
 	}
 }
 
-// searchLife is TAILDIR → file channel → two sinks, which retry each other's batches.
-func searchLife(s *searchIndexes, seed int) *harness.Life {
-	l := harness.NewLife(s.t, harness.Choices(s.t, seed), harness.LifeSettings{Channel: "file", Batch: 100})
+// searchAgent is TAILDIR → file channel → two sinks, which retry each other's batches.
+func searchAgent(s *searchIndexes, seed int) *harness.LogAgent {
+	l := harness.NewLogAgent(s.t, harness.Choices(s.t, seed), harness.LogAgentSettings{Channel: "file", Batch: 100})
 	l.Configure("a1.sinks = k1 k2")
 	for _, sink := range []string{"a1.sinks.k1.", "a1.sinks.k2."} {
 		l.Configure(sink+"type = org.apache.flume.sink.elasticsearch.ElasticSearchSink", sink+"channel = c1", sink+"batchSize = 500",
@@ -110,7 +110,7 @@ func searchLife(s *searchIndexes, seed int) *harness.Life {
 
 func TestOpenSearchGetsEachLineOnceOverKillsOfAgentAndServer(t *testing.T) {
 	s := newSearchIndexes(t)
-	l := searchLife(s, 1700)
+	l := searchAgent(s, 1700)
 	l.Feed.Begin()
 	for range 25 {
 		l.RunAndKill()
@@ -141,7 +141,7 @@ func TestOpenSearchGetsEachLineOnceOverKillsOfAgentAndServer(t *testing.T) {
 
 func TestOpenSearchKeepsTheEventsOfARecreatedDataDirectory(t *testing.T) {
 	s := newSearchIndexes(t)
-	l := searchLife(s, 1701)
+	l := searchAgent(s, 1701)
 	// With a fixed timestamp the two runs differ in nothing but their store.
 	l.Configure("a1.sources.r1.interceptors = i", "a1.sources.r1.interceptors.i.type = static",
 		"a1.sources.r1.interceptors.i.key = timestamp", "a1.sources.r1.interceptors.i.value = 1700000000000")

@@ -176,7 +176,7 @@ func (a *hiveAgent) awaitDelivered(count int) {
 	awaitStore(a.node, fmt.Sprint(count, " events are delivered"), func() bool { return a.delivered() >= count })
 }
 
-// mustReportOutage wants the node to blame the sink, and to go on doing so between its retries.
+// mustReportOutage wants the node to report the sink's failure, and to go on doing so between its retries.
 func (a *hiveAgent) mustReportOutage(delivered int) {
 	a.t.Helper()
 	reported := func() bool {

@@ -35,7 +35,7 @@ func openDatabase(t *testing.T, p *peers.Peer) *sql.DB {
 }
 
 // insertLines adds the feed's next lines as rows. Their ids have gaps, and come in threes.
-func insertLines(l *harness.Life, db *sql.DB, table string, count int) {
+func insertLines(l *harness.LogAgent, db *sql.DB, table string, count int) {
 	var rows []string
 	for range count {
 		line := harness.AppendLine(nil, l.Feed.Next, 40)
@@ -60,21 +60,21 @@ func TestSQLDeliversEachRowOnceOverKillsOfAgentAndDatabase(t *testing.T) {
 				{"memory", "memory", "incremental.column.name = id"},
 			} {
 				t.Run(c.name, func(t *testing.T) {
-					sqlLife(t, p, db, c.channel, c.setting)
+					insertUnderKills(t, p, db, c.channel, c.setting)
 				})
 			}
 		})
 	}
 }
 
-func sqlLife(t *testing.T, p *peers.Peer, db *sql.DB, channel, setting string) {
+func insertUnderKills(t *testing.T, p *peers.Peer, db *sql.DB, channel, setting string) {
 	table := fmt.Sprint("lines", time.Now().UnixNano())
 	for _, statement := range []string{"CREATE TABLE %s (id int, line varchar(100))", "CREATE INDEX %s_id ON %[1]s (id)"} {
 		if _, err := db.Exec(fmt.Sprintf(statement, table)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	l := harness.NewLife(t, harness.Choices(t, 1900), harness.LifeSettings{Channel: channel, Sinks: 1})
+	l := harness.NewLogAgent(t, harness.Choices(t, 1900), harness.LogAgentSettings{Channel: channel, Sinks: 1})
 	for _, line := range []string{
 		"type = org.keedio.flume.source.SQLSource", "hibernate.connection.url = " + p.Values["url"], "hibernate.connection.user = " + p.Values["user"],
 		"hibernate.connection.password = " + p.Values["password"], "table = " + table, "columns.to.select = line", "enclose.by.quotes = false",

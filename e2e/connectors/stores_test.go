@@ -91,7 +91,7 @@ func clusterFaults(t *testing.T, h *peers.HDFS, kills int) map[int]func() {
 // store's own client reads. Then a spooldir source reads it all back. faults[k] happens
 // in run k, while the agent is writing.
 func testStore(t *testing.T, store remoteStore, kills int, faults map[int]func()) {
-	l := harness.NewLife(t, harness.Choices(t, 1700), harness.LifeSettings{Channel: "file", Sinks: 1, Batch: 100})
+	l := harness.NewLogAgent(t, harness.Choices(t, 1700), harness.LogAgentSettings{Channel: "file", Sinks: 1, Batch: 100})
 	dir := fmt.Sprintf("/kills-%d", time.Now().UnixNano())
 	l.Env = store.env
 	l.Feed.Pause = 100 * time.Millisecond
@@ -139,7 +139,7 @@ func testStore(t *testing.T, store remoteStore, kills int, faults map[int]func()
 
 	got := filepath.Join(l.Dir, "downloaded")
 	store.download(t, dir, got)
-	l.MustBeWhole(harness.Judge(t, l.Feed.Next, got))
+	l.MustBeWhole(harness.CheckOutput(t, l.Feed.Next, got))
 	if left := store.unfinished(t, dir); len(left) > 0 {
 		t.Errorf("left behind: %q", left)
 	}
@@ -148,7 +148,7 @@ func testStore(t *testing.T, store remoteStore, kills int, faults map[int]func()
 
 // testReadBack reads dir with a spooldir source, which is killed on the way.
 func testReadBack(t *testing.T, store remoteStore, dir string, written *harness.Feed) {
-	l := harness.NewLife(t, harness.Choices(t, 1701), harness.LifeSettings{Channel: "file", Sinks: 1})
+	l := harness.NewLogAgent(t, harness.Choices(t, 1701), harness.LogAgentSettings{Channel: "file", Sinks: 1})
 	l.Env, l.Feed = store.env, written
 	l.Replace("sources.r1", "type = spooldir", "spoolDir = "+store.url+dir, "recursiveDirectorySearch = true", "channels = c1")
 	for range 2 {

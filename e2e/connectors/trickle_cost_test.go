@@ -157,11 +157,11 @@ func (r *costRun) measure(rate int, length time.Duration) string {
 			counts["fsyncs"] += n
 		}
 	}
-	var figures []string
+	var stats []string
 	for _, name := range slices.Sorted(maps.Keys(counts)) {
-		figures = append(figures, fmt.Sprintf("%s=%.1f", name, float64(counts[name])/length.Seconds()))
+		stats = append(stats, fmt.Sprintf("%s=%.1f", name, float64(counts[name])/length.Seconds()))
 	}
-	return strings.Join(figures, " ")
+	return strings.Join(stats, " ")
 }
 
 // conf writes properties of agent a, which are separated by spaces. The last value of each counts.

@@ -67,7 +67,7 @@ func (e *eos) kill(number int) {
 // killed once only: an actor that fails again and again is given up in the end.
 func (e *eos) killCoordinators(number int) {
 	var paths []string
-	for path := range harness.Parts(e.t, e.node.Data()) {
+	for path := range harness.Actors(e.t, e.node.Data()) {
 		if strings.Contains(path, "/txn/") {
 			paths = append(paths, path)
 		}

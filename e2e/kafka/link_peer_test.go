@@ -71,12 +71,12 @@ func startLinkLoad(s *site) *linkLoad {
 	plain, txn := s.client(kgo.ProducerBatchCompression(kgo.Lz4Compression())), s.client(kgo.TransactionalID("load"))
 	running.Go(func() {
 		for n := 0; ctx.Err() == nil; n++ {
-			life := s.t.Context()
-			plain.ProduceSync(life, slices.Concat(records("plain", n), records("table", n))...) // what counts is what the source has
+			testCtx := s.t.Context()
+			plain.ProduceSync(testCtx, slices.Concat(records("plain", n), records("table", n))...) // what counts is what the source has
 			err := txn.BeginTransaction()
 			if err == nil {
-				failed := txn.ProduceSync(life, slices.Concat(records("txn", n), records("table", n+1))...).FirstErr()
-				err = txn.EndTransaction(life, failed == nil && n%3 > 0)
+				failed := txn.ProduceSync(testCtx, slices.Concat(records("txn", n), records("table", n+1))...).FirstErr()
+				err = txn.EndTransaction(testCtx, failed == nil && n%3 > 0)
 			}
 			if err != nil {
 				txn = s.client(kgo.TransactionalID("load"))

@@ -41,12 +41,12 @@ func TestKafkasOwnTests(t *testing.T) {
 			t.Log(name, r.outcome) // with -v, progress
 			keepLog(t, name, r)
 			failure, listed := known[name]
-			judge(t, r, listed && (!onKafka || failure.kind == failsOnKafka), failure)
+			checkResult(t, r, listed && (!onKafka || failure.kind == failsOnKafka), failure)
 		})
 	}
 }
 
-func judge(t *testing.T, r result, listed bool, failure knownFailure) {
+func checkResult(t *testing.T, r result, listed bool, failure knownFailure) {
 	t.Helper()
 	switch {
 	case r.outcome == "skip":

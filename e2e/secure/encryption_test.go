@@ -145,7 +145,7 @@ func TestAnEncryptedNodeShowsNoPlantedPayloadAndRotatesItsKey(t *testing.T) {
 func TestNothingIsLostWhenAnEncryptedAgentIsKilled(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	l := harness.NewLife(t, harness.Choices(t, 900), harness.LifeSettings{Channel: "file", Sinks: 1})
+	l := harness.NewLogAgent(t, harness.Choices(t, 900), harness.LogAgentSettings{Channel: "file", Sinks: 1})
 	keys := l.Dir + "/keys"
 	harness.NewKeyFile(t, keys)
 	l.Env = append(l.Env, harness.KeyFileVariable+"="+keys)

@@ -115,7 +115,7 @@ func TestASilentKerberosKDCIsNotTakenForASilentBroker(t *testing.T) {
 	s.run(t, false, reason, "", harness.Binary(), "validate", "--connect", "--connect-timeout", "2s", s.dir+"/flume.conf")
 	agent.UntilReason("source/r", "sink/k", reason)
 	if agent.Said("no answer within") > 0 {
-		t.Errorf("the agent blames the broker:\n%s", agent.Messages())
+		t.Errorf("the agent reports it as a failure of the broker:\n%s", agent.Messages())
 	}
 	harness.WriteFile(t, s.dir+"/krb5.conf", conf+"SLUICE.TEST = {\nkdc = "+s.kdc.Values["address"]+"\n}\n")
 	agent.UntilReady()

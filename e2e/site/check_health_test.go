@@ -104,7 +104,7 @@ func watchServices(s *site, workloads []workload) *services {
 	}
 	v.every(pollPause, func(int) {
 		v.poll(s.cluster)
-		s.check("health is true", v.judge())
+		s.check("health is true", v.check())
 	})
 	return v
 }
@@ -162,8 +162,8 @@ func hasExited(process *harness.Node) bool {
 	}
 }
 
-// judge fails if any node has been green throughout greenFor in which a probe did not succeed.
-func (v *services) judge() error {
+// check fails if any node has been green throughout greenFor in which a probe did not succeed.
+func (v *services) check() error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for _, p := range v.probes {

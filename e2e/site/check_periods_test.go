@@ -44,7 +44,7 @@ func longestPeriod() (longest time.Duration) {
 	return longest
 }
 
-// uses reports whether the part that has a period is switched on.
+// uses reports whether the feature that has a period is switched on.
 func (l layout) uses(p *period.Period) bool {
 	switch p {
 	case period.JoinTokens, period.EphemeralHosts, period.IdleFiles:

@@ -167,7 +167,7 @@ func (s state) checkInvoices() error {
 	return nil
 }
 
-// checkSaved wants each acknowledged write in its topic, or in one that a failback has cut from it.
+// checkSaved wants each acknowledged write in its topic, or in the one to which a failback has saved it.
 func (s state) checkSaved(writes []*write) error {
 	have := map[content]bool{}
 	for id, log := range s.logs {

@@ -12,10 +12,10 @@ const checksTopic = "checks"
 // checkGreen waits until the active cluster is green. Then every service must work. The shop must be open.
 func (d *disasters) checkGreen() {
 	awaitHealthy(d.active)
-	life, disconnect := context.WithCancel(d.ctx)
+	connCtx, disconnect := context.WithCancel(d.ctx)
 	defer disconnect()
 	sending := func(r *kgo.Record) { d.shop.sending(writeOf(r)) }
-	probes := prober{site: d.site, cluster: d.active, topic: checksTopic, life: life, sending: sending}.all()
+	probes := prober{site: d.site, cluster: d.active, topic: checksTopic, connCtx: connCtx, sending: sending}.all()
 	probes = append(probes, d.shop.lake.probe(), d.warehouse.probe(), (&relay{site: d.site}).probe())
 	if d.fleet != nil {
 		probes = append(probes, d.fleet.lake.probe())

@@ -134,7 +134,7 @@ func (d *disasters) beginOnNewDisks(fill func(*node) error) {
 	d.cluster.together(func(n *node) {
 		d.check("empty the disks", n.emptyDisks())
 		d.check("fill a new disk", fill(n))
-		n.Args = append(n.Args, "--bootstrap", strings.Join(names, ","), "--bootstrap-expect", fmt.Sprint(len(names))) // the founders may have been removed
+		n.Args = append(n.Args, "--bootstrap", strings.Join(names, ","), "--bootstrap-expect", fmt.Sprint(len(names))) // the bootstrap voters may have been removed
 	})
 	d.note("  start on new disks")
 	begin(d.current, d.cluster.all()...)

@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// certificateLife is a fortnight. Renewals come late enough for the nodes to warn.
-	certificateLife = 14 * 24 * time.Hour / factor
-	renewalPause    = certificateLife * 3 / 4
+	// certificateLifetime is a fortnight. Renewals come late enough for the nodes to warn.
+	certificateLifetime = 14 * 24 * time.Hour / factor
+	renewalPause        = certificateLifetime * 3 / 4
 )
 
 // keys renews the cluster's certificates before they expire, and rotates its encryption key.
@@ -67,7 +67,7 @@ func shorten(file string, ca tls.Certificate) error {
 	if err != nil {
 		return err
 	}
-	pair.Leaf.NotAfter = time.Now().Add(certificateLife)
+	pair.Leaf.NotAfter = time.Now().Add(certificateLifetime)
 	certificate, err := x509.CreateCertificate(rand.Reader, pair.Leaf, ca.Leaf, pair.Leaf.PublicKey, ca.PrivateKey)
 	if err != nil {
 		return err

@@ -30,7 +30,7 @@ const (
 	leakedIDBytes = 16_000
 	leakPause     = 400 * time.Millisecond
 	mistakePause  = 12 * time.Second
-	// branchUptime lets period.DeniedAgents, which a restart begins anew, pass for several mistakes.
+	// branchUptime lets period.DeniedAgents, which begins again at a restart, pass for several mistakes.
 	branchUptime = 90 * time.Second
 )
 

@@ -20,7 +20,7 @@ import (
 const requestMax = 3 * time.Second
 
 func kafkaServices(s *site) workload {
-	probes := prober{site: s, cluster: s.cluster, topic: "probe", life: s.ctx, sending: func(*kgo.Record) {}}.all()
+	probes := prober{site: s, cluster: s.cluster, topic: "probe", connCtx: s.ctx, sending: func(*kgo.Record) {}}.all()
 	return workload{name: "Kafka's services", probes: probes, verify: func(ctx context.Context) error { return passAll(ctx, probes) }}
 }
 
@@ -29,8 +29,8 @@ type prober struct {
 	site    *site
 	cluster *cluster
 	topic   string // with probePartitions
-	// life ends the probes' connections.
-	life context.Context
+	// connCtx ends the probes' connections.
+	connCtx context.Context
 	// sending is told of each record. No two have the same value.
 	sending func(*kgo.Record)
 }
@@ -63,7 +63,7 @@ func (k prober) newRecords(size int) (records []*kgo.Record) {
 
 // records writes records that need several packets, and reads them back.
 func (k prober) records() func(context.Context) error {
-	client := k.cluster.connect(k.life)
+	client := k.cluster.connect(k.connCtx)
 	return func(ctx context.Context) error {
 		records := k.newRecords(2 * mtu)
 		if err := produce(ctx, client, records...); err != nil {
@@ -87,7 +87,7 @@ func (k prober) records() func(context.Context) error {
 }
 
 func (k prober) controller() func(context.Context) error {
-	admin, size := kadm.NewClient(k.cluster.connect(k.life)), mebibyte
+	admin, size := kadm.NewClient(k.cluster.connect(k.connCtx)), mebibyte
 	return func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, requestMax)
 		defer cancel()
@@ -102,7 +102,7 @@ func (k prober) controller() func(context.Context) error {
 
 // group checks that the last commit is still there, and commits the next offset.
 func (k prober) group(group string) func(context.Context) error {
-	admin := kadm.NewClient(k.cluster.connect(k.life))
+	admin := kadm.NewClient(k.cluster.connect(k.connCtx))
 	var committed int64
 	var committedAt time.Time
 	return func(ctx context.Context) error {
@@ -132,7 +132,7 @@ func commitOffset(ctx context.Context, admin *kadm.Client, group, topic string, 
 
 func (k prober) transaction(id string) func(context.Context) error {
 	const valueSize = 16
-	p := &transactor{site: k.site, cluster: k.cluster, life: k.life, id: id}
+	p := &transactor{site: k.site, cluster: k.cluster, connCtx: k.connCtx, id: id}
 	return func(ctx context.Context) error { return p.write(ctx, 0, kgo.TryCommit, k.newRecords(valueSize)...) }
 }
 
@@ -146,7 +146,7 @@ var errUnknownOutcome = errors.New("the commit's outcome is unknown")
 type transactor struct {
 	site    *site
 	cluster *cluster        // nil: the site's
-	life    context.Context // ends its connections; nil: the site's
+	connCtx context.Context // ends its connections; nil: the site's
 	id      string
 	options []kgo.Opt
 	client  *kgo.Client // nil until the next write
@@ -156,9 +156,9 @@ type transactor struct {
 // write runs one transaction, which stays open for a while. An error but errUnknownOutcome means an abort.
 func (t *transactor) write(ctx context.Context, open time.Duration, end kgo.TransactionEndTry, records ...*kgo.Record) (err error) {
 	if t.client == nil {
-		var life context.Context
-		life, t.close = context.WithCancel(cmp.Or(t.life, t.site.ctx))
-		t.client = cmp.Or(t.cluster, t.site.cluster).connect(life, append(t.options, kgo.TransactionalID(t.id), kgo.TransactionTimeout(transactionTimeout))...)
+		var connCtx context.Context
+		connCtx, t.close = context.WithCancel(cmp.Or(t.connCtx, t.site.ctx))
+		t.client = cmp.Or(t.cluster, t.site.cluster).connect(connCtx, append(t.options, kgo.TransactionalID(t.id), kgo.TransactionTimeout(transactionTimeout))...)
 	}
 	interrupt := context.AfterFunc(ctx, t.close)
 	defer func() {

@@ -58,16 +58,16 @@ func startVisitors(s *site) workload {
 
 func (v *visitors) useKafka(name string) error {
 	s := v.site
-	life, leave := context.WithCancel(s.writers.ctx)
+	connCtx, leave := context.WithCancel(s.writers.ctx)
 	time.AfterFunc(shortened(period.IdleConnections)+visitPause, leave)
-	client, err := kgo.NewClient(kgo.SeedBrokers(s.cluster.anyNode().Kafka), kgo.DialTLSConfig(v.tls()), kgo.WithContext(life),
+	client, err := kgo.NewClient(kgo.SeedBrokers(s.cluster.anyNode().Kafka), kgo.DialTLSConfig(v.tls()), kgo.WithContext(connCtx),
 		kgo.SASL(oauth.Auth{Token: issuer.Sign(idp.Claims("admin", "exp", time.Now().Add(time.Minute).Unix()))}.AsMechanism()),
 		kgo.TransactionalID(name), kgo.TransactionTimeout(transactionTimeout), kgo.ConnIdleTimeout(time.Minute))
 	if err != nil {
 		return err
 	}
-	context.AfterFunc(life, client.Close)
-	ctx, cancel := context.WithTimeout(life, requestMax)
+	context.AfterFunc(connCtx, client.Close)
+	ctx, cancel := context.WithTimeout(connCtx, requestMax)
 	defer cancel()
 	id, _, err := client.ProducerID(ctx)
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
-// startReleased starts a cluster on the last release. One that this build has founded would refuse its nodes.
+// startReleased starts a cluster on the last release. One that this build has bootstrapped would refuse its nodes.
 func startReleased(t *testing.T, settings harness.ClusterSettings) *harness.Cluster {
 	c := prepareReleased(t, settings)
 	c.StartAll()

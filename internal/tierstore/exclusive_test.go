@@ -58,7 +58,7 @@ type afterUnlock func()
 func (afterUnlock) Lock()        {}
 func (work afterUnlock) Unlock() { work() }
 
-func TestASweepLeavesABackupAloneThatBeginsAnew(t *testing.T) {
+func TestASweepLeavesARecreatedBackupAlone(t *testing.T) {
 	l := &backedUp{fixture: newFixture(t, 8, 60)}
 	l.must(l.backUp(4, 1))
 	b, err := l.tier.OpenBackup(t.Context(), orders, "log", l)

@@ -24,13 +24,13 @@ const parallelSearches = 4
 
 // searches lets the readers of an object's sources share their requests.
 type searches struct {
-	flights singleflight.Group
-	slots   *semaphore.Weighted
+	calls singleflight.Group
+	slots *semaphore.Weighted
 }
 
 // shared returns the result of load, or of a concurrent call with the same key.
 func shared[T any](t *Tier, key string, load func(context.Context) (T, error)) (T, error) {
-	value, err, _ := t.searches.flights.Do(key, func() (any, error) {
+	value, err, _ := t.searches.calls.Do(key, func() (any, error) {
 		if err := t.searches.slots.Acquire(t.ctx, 1); err != nil {
 			return nil, err
 		}

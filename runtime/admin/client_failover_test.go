@@ -74,14 +74,14 @@ func withServers(t *testing.T, states string, test func(*testing.T, *fakeServers
 
 type pipeListener struct {
 	conns chan net.Conn
-	life  context.Context
+	ctx   context.Context
 }
 
 func (l pipeListener) Accept() (net.Conn, error) {
 	select {
 	case conn := <-l.conns:
 		return conn, nil
-	case <-l.life.Done():
+	case <-l.ctx.Done():
 		return nil, net.ErrClosed
 	}
 }

@@ -99,7 +99,7 @@ func (s Status) Reasons() []Reason {
 		out = append(out, Reason{Part: "node", State: agent.Running, Reason: "cannot write the audit log: " + s.Audit.Failure})
 	}
 	out = append(out, s.Warnings...)
-	for _, d := range s.Store.InDoubt {
+	for _, d := range s.Store.PossiblyLost {
 		out = append(out, Reason{Part: "store", State: agent.Running, Reason: "records may be lost: " + d})
 	}
 	for _, d := range s.Deployed {

@@ -117,9 +117,9 @@ func GroupLabel(name string) string {
 type StoreStatus struct {
 	Writable bool   `json:"writable"`
 	Reason   string `json:"reason,omitempty"` // why it is not
-	// InDoubt are the ranges that may have been acknowledged under an interval fsync
+	// PossiblyLost are the ranges that may have been acknowledged under an interval fsync
 	// policy and were not on disk when the machine stopped before this start.
-	InDoubt []string `json:"inDoubt,omitempty"`
+	PossiblyLost []string `json:"inDoubt,omitempty"`
 	// FreeBytes is what the volume has left, 0 where it is not known.
 	FreeBytes int64   `json:"freeBytes,omitempty"`
 	Badger    Badger  `json:"badger"`

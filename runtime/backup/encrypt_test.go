@@ -138,7 +138,7 @@ func TestEncryptedBackups(t *testing.T) {
 			"data":      func(r [][]byte) [][]byte { r[2][40] ^= 1; return r },
 			"omitted":   func(r [][]byte) [][]byte { return slices.Delete(r, 1, 3) },
 			"reordered": func(r [][]byte) [][]byte { r[2], r[4] = r[4], r[2]; return r },
-			"cut":       func(r [][]byte) [][]byte { return append(r[:3], r[len(r)-1]) },
+			"truncated": func(r [][]byte) [][]byte { return append(r[:3], r[len(r)-1]) },
 			"spliced":   func(r [][]byte) [][]byte { r[2] = other[2]; return r },
 		} {
 			_, records := splitRecords(file)

@@ -27,7 +27,7 @@ func TestDiagnosticsLogKeepsTheNewestLinesWithinItsLimit(t *testing.T) {
 		t.Errorf("kept %d lines of %d bytes and dropped %d", len(recent.Lines), len(text), recent.Dropped)
 	}
 	if first := fmt.Sprintf("msg=number%d node=n1", recent.Dropped); !strings.Contains(recent.Lines[0], first) || !strings.HasSuffix(recent.Lines[0], "é…") {
-		t.Errorf("want a cut line with %q first, got %.100s", first, recent.Lines[0])
+		t.Errorf("want a truncated line with %q first, got %.100s", first, recent.Lines[0])
 	}
 	if !strings.HasSuffix(text, "line=(omitted)") || strings.Contains(text, "private") || strings.Count(all.String(), "private") != 2 {
 		t.Errorf("data belongs in the node's own log only; the last line is %s", recent.Lines[len(recent.Lines)-1])

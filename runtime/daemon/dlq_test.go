@@ -43,9 +43,9 @@ func (s dlqSink) Deliver(_ context.Context, batch *sinkapi.Batch) error {
 	if s.down.Load() {
 		return errors.New("down")
 	}
-	return batch.Each(func(slab *record.Slab, i int) error {
-		if body := string(slab.Body(i)); strings.Contains(body, "bad") {
-			s.env.DeadLetter(slab, i, "bad", "it is bad")
+	return batch.Each(func(b *record.Slab, i int) error {
+		if body := string(b.Body(i)); strings.Contains(body, "bad") {
+			s.env.DeadLetter(b, i, "bad", "it is bad")
 		} else {
 			s.events <- body
 		}

@@ -176,8 +176,8 @@ agents:
 	}
 }
 
-// A part that the daemon leaves out of the server's options would still compile.
-func TestTheAdminAPIReachesAllPartsOfTheNode(t *testing.T) {
+// A service that the daemon leaves out of the server's options would still compile.
+func TestTheAdminAPIReachesAllServicesOfTheNode(t *testing.T) {
 	tier.Medium(t)
 	o := options(t)
 	o.Config.AllowChaos = true

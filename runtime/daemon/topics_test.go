@@ -200,7 +200,7 @@ func TestTopicRoutesServeTheOwnerWithoutACLs(t *testing.T) {
 	owner.expect("records?topic=orders&cursor="+page.Newer, "", 422, "recreated")
 }
 
-func TestRecordRoutesHideAbortedTransactionsAndCutLargeValues(t *testing.T) {
+func TestRecordRoutesHideAbortedTransactionsAndTruncateLargeValues(t *testing.T) {
 	tier.Long(t)
 	o := options(t)
 	o.Config.HTTP, o.Config.Kafka.Listen, o.Config.Kafka.TransactionsPartitions = "127.0.0.1:0", "127.0.0.1:0", 1

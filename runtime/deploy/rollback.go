@@ -101,7 +101,7 @@ func (d *Deployments) planRollback(name string, version int) (back RolledBack, o
 	}
 	for _, topic := range t.Topics {
 		if !deletesRecords(back.Plan, topic.Name) && slices.ContainsFunc(back.Plan.Edits, func(e topologies.Edit) bool {
-			return e.Part == topicPart+topic.Name && (strings.HasPrefix(e.Property, "retention.") || e.Property == "cleanup.policy")
+			return e.Part == topicPrefix+topic.Name && (strings.HasPrefix(e.Property, "retention.") || e.Property == "cleanup.policy")
 		}) {
 			back.NotRestored = append(back.NotRestored, fmt.Sprintf("topic %s: records that were deleted meanwhile do not come back", topic.Name))
 		}
@@ -167,12 +167,12 @@ func (d *Deployments) fit(name string, topic *topologies.Topic, old *topologies.
 // that was not set.
 type replaced map[string]map[string]*string
 
-const topicPart = "topic/"
+const topicPrefix = "topic/"
 
 func replacedBy(plan topologies.Plan) replaced {
 	r := replaced{}
 	for _, e := range plan.Edits {
-		if topic, ok := strings.CutPrefix(e.Part, topicPart); ok && e.OldIsDefault {
+		if topic, ok := strings.CutPrefix(e.Part, topicPrefix); ok && e.OldIsDefault {
 			r.add(topic, e.Property, nil)
 		} else if ok {
 			r.add(topic, e.Property, &e.Old)
@@ -273,7 +273,7 @@ func checkReversible(old, t *topologies.Topology, plan topologies.Plan) error {
 		!slices.ContainsFunc(plan.Changes, func(c topologies.Change) bool { return c.Agent != "" && c.Action != topologies.Keep })
 	for _, topic := range t.Topics {
 		resized := slices.ContainsFunc(plan.Changes, func(c topologies.Change) bool {
-			return c.Part() == topicPart+topic.Name && c.Action == topologies.Adjust && strings.Contains(c.Why, "partitions")
+			return c.Part() == topicPrefix+topic.Name && c.Action == topologies.Adjust && strings.Contains(c.Why, "partitions")
 		})
 		if !sameAgents && (resized || deletesRecords(plan, topic.Name)) {
 			return &ConfigError{Why: fmt.Sprintf("the change of topic %s deletes records or changes its partitions, which a failed rollout could not undo; deploy it apart from the changes of agents", topic.Name)}

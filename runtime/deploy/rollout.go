@@ -196,7 +196,7 @@ func reversible(t *topologies.Topology, plan topologies.Plan) (first *topologies
 	first, more = withTopics(t, nil), len(t.Schemas) > 0
 	for _, topic := range t.Topics {
 		if slices.ContainsFunc(plan.Changes, func(c topologies.Change) bool {
-			return c.Part() == topicPart+topic.Name && c.Action == topologies.Adjust
+			return c.Part() == topicPrefix+topic.Name && c.Action == topologies.Adjust
 		}) {
 			topic.Partitions, more = topologies.Value{}, true
 		}

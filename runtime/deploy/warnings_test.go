@@ -7,7 +7,7 @@ import (
 	"github.com/sluicehq/sluice/topologies"
 )
 
-func TestRemarksOnFlumeAreForNewLinesOfAFlumeConfAndComeOnce(t *testing.T) {
+func TestNotesOnFlumeAreForNewLinesOfAFlumeConfAndComeOnce(t *testing.T) {
 	for file, want := range map[string][]int{"a.conf": {2}, "a.yaml": nil} {
 		var faults []topologies.Fault
 		for i, message := range []string{"sink a: x differs", "sink a: y differs", "sink b: y differs"} {
@@ -18,12 +18,12 @@ func TestRemarksOnFlumeAreForNewLinesOfAFlumeConfAndComeOnce(t *testing.T) {
 			got = append(got, f.Pos.Line)
 		}
 		if !slices.Equal(got, want) {
-			t.Errorf("%s: got remarks at lines %v, want %v", file, got, want)
+			t.Errorf("%s: got notes at lines %v, want %v", file, got, want)
 		}
 	}
 }
 
-func TestDroppedRemarksLeaveNoBlanksInARefusal(t *testing.T) {
+func TestDroppedNotesLeaveNoBlanksInARefusal(t *testing.T) {
 	note := topologies.Fault{Severity: topologies.Note, Code: noEffect}
 	faults := []topologies.Fault{note, note}
 	if kept := newWarnings(faults, Definition{}, Definition{}); len(kept) != 1 || faults[1].Code != noEffect {

@@ -123,7 +123,7 @@ func TestCompressionTypeDecidesWhatIsStored(t *testing.T) {
 	}
 }
 
-// The budget holds less than one request's batches, so they must be handed over in turns.
+// The budget holds less than one request's batches, so they must be passed on in turns.
 func TestRecompressedBatchesStayInTheirTransaction(t *testing.T) {
 	w := startWhole(t, func(o *Options) { o.Limits.Memory = 1 << 20 })
 	w.topic("orders", 8, "compression.type", "zstd")

@@ -19,7 +19,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/node"
 )
 
-// onFixedPorts configures a standalone node, or the founders of a cluster.
+// onFixedPorts configures a standalone node, or the bootstrap voters of a cluster.
 func onFixedPorts(t *testing.T, nodes int) []config.Node {
 	address := func() string {
 		addr, err := freeport.Addr()

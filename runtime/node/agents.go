@@ -334,8 +334,8 @@ func deadLetterWarnings(queues []admin.DeadLetterQueue) (reasons []admin.Reason)
 // stopWarnings say what recent deployments have left undelivered.
 func stopWarnings(stops *stopreport.Log, queues []admin.DeadLetterQueue) (reasons []admin.Reason) {
 	texts := stops.Recent(slices.ContainsFunc(queues, func(q admin.DeadLetterQueue) bool { return q.Letters > 0 }))
-	for _, part := range slices.Sorted(maps.Keys(texts)) {
-		reasons = append(reasons, admin.Reason{Part: part, State: agent.Running, Reason: texts[part]})
+	for _, path := range slices.Sorted(maps.Keys(texts)) {
+		reasons = append(reasons, admin.Reason{Part: path, State: agent.Running, Reason: texts[path]})
 	}
 	return reasons
 }

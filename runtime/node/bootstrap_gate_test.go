@@ -22,8 +22,8 @@ func TestAnEmptyNodeWaitsForPeersThatMayHaveTheCluster(t *testing.T) {
 	}{
 		"a node that joins":               {bootstrapGate{expect: 3}, peerView{connected: one}, ""},
 		"a node that names only itself":   {bootstrapGate{voters: sole}, peerView{connected: one}, ""},
-		"a founder that others dial":      {bootstrapGate{voters: sole, expect: 3}, peerView{waited: year, connected: one}, "2 more of 3 nodes"},
-		"a founder that others dialed":    {bootstrapGate{voters: sole, expect: 3}, peerView{connected: three}, ""},
+		"a voter that others dial":        {bootstrapGate{voters: sole, expect: 3}, peerView{waited: year, connected: one}, "2 more of 3 nodes"},
+		"a voter that others dialed":      {bootstrapGate{voters: sole, expect: 3}, peerView{connected: three}, ""},
 		"an empty majority":               {voters, peerView{waited: year, connected: two}, "n3"},
 		"an empty majority, with brokers": {voters, peerView{waited: year, connected: strangers}, "n3"},
 		"a voter beside a member":         {voters, peerView{waited: peersWait, connected: two, inCluster: true}, ""},
@@ -48,7 +48,7 @@ func TestAnEmptyNodeWaitsForPeersThatMayHaveTheCluster(t *testing.T) {
 	}
 }
 
-func TestASoleFounderDoesNotWaitForItsOwnRoute(t *testing.T) {
+func TestASoleBootstrapVoterDoesNotWaitForItsOwnRoute(t *testing.T) {
 	g := newBootstrapGate(config.Cluster{
 		Listen: "0.0.0.0:6221", Advertise: "n1.example:1", Bootstrap: []string{"n1"},
 		Routes: []string{"nats://127.0.0.1:6221", "nats://n1.example:1", "nats://user:secret@127.0.0.1:6222", "nats://127.0.0.1:6222"},

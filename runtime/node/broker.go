@@ -157,7 +157,7 @@ func (ks *kafkaService) startAlone(ctx context.Context) (*broker.Broker, error) 
 	env.BrokenLinks = ks.cluster.meeting.transport.BrokenLinks
 	env.ForeignPeers = ks.cluster.foreignPeers
 	env.AddressCurrent = ks.cluster.addressCheck()
-	env.Founded = ks.cluster.meeting.transport.Founded
+	env.Founded = ks.cluster.meeting.transport.InCluster
 	env.Unled = ks.cluster.noController.Store
 	env.Refused = func(err error) { ks.cluster.refusal.Store(&err) }
 	c := ks.env.Config.Cluster

@@ -27,7 +27,7 @@ func changeStore(t *testing.T, dir string, change func(*persistence.Store) error
 }
 
 // The other nodes dial the first, so it needs no --routes.
-func TestAFounderWithoutRoutesOnAnEmptyDirectoryCreatesNoSecondCluster(t *testing.T) {
+func TestABootstrapVoterWithoutRoutesOnAnEmptyDirectoryCreatesNoSecondCluster(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	one := member(t, "n1", t.TempDir())

@@ -143,7 +143,7 @@ func (m *membership) waitsForNodes() string {
 	slices.Sort(here)
 	with := strings.Join(here, ", ")
 	voters := m.env.Config.Cluster.Bootstrap
-	noCluster := len(here) > 1 && len(m.meeting.transport.Founded()) == 0 && m.meeting.clusterID() == "" && m.controllerOverdue()
+	noCluster := len(here) > 1 && len(m.meeting.transport.InCluster()) == 0 && m.meeting.clusterID() == "" && m.controllerOverdue()
 	switch missing := slices.ContainsFunc(m.env.Config.Cluster.Founders(), func(id int32) bool { return !slices.Contains(ids, id) }); {
 	case missing:
 		return fmt.Sprintf("waiting for a quorum of %s; connected: %s", strings.Join(voters, ", "), with)

@@ -41,8 +41,8 @@ func (h *agentHost) runOrRestore(ctx context.Context, old, t *topologies.Topolog
 	if err != nil {
 		return nil, err
 	}
-	for _, part := range slices.Sorted(maps.Keys(identified.Warnings)) {
-		h.env.Log.Warn("a change may repeat events or leave them behind", "component", part, "why", identified.Warnings[part])
+	for _, path := range slices.Sorted(maps.Keys(identified.Warnings)) {
+		h.env.Log.Warn("a change may repeat events or leave them behind", "component", path, "why", identified.Warnings[path])
 	}
 	for _, s := range h.splits(identified.Topology) {
 		h.env.Log.Warn("two topologies split a topic", "why", s.String(), "fix", topologies.SplitRemedy)

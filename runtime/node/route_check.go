@@ -29,8 +29,8 @@ const (
 	routeUnreachable routeState = iota
 	routeUnknownHost
 	routeClosed
-	routeSilent // as a node with TLS is, until it gets a ClientHello
-	routeGreets // as a node without TLS does
+	routeSilent  // as a node with TLS is, until it gets a ClientHello
+	routeAnswers // as a node without TLS does
 )
 
 func probeRoute(ctx context.Context, address string) routeState {
@@ -50,7 +50,7 @@ func probeRoute(ctx context.Context, address string) routeState {
 	_, _ = socket.Write([]byte("C")) // as CONNECT begins, so that a shared port sends INFO at once; too short for TLS to refuse
 	switch n, err := socket.Read(make([]byte, 1)); {
 	case n > 0:
-		return routeGreets
+		return routeAnswers
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return routeSilent
 	}
@@ -103,7 +103,7 @@ func (c routeCheck) step(states []routeState, refused bool) string {
 		say(c.standaloneRemedy())
 	}
 	switch {
-	case c.tls && found(routeGreets, "This node uses TLS between nodes, and ROUTES does not"),
+	case c.tls && found(routeAnswers, "This node uses TLS between nodes, and ROUTES does not"),
 		!c.tls && found(routeSilent, "ROUTES expects TLS, or is frozen; this node uses no TLS between nodes"):
 		if c.weakerListener == "" {
 			say("Give every node --cluster-cert, --cluster-cert-key and --cluster-ca, or the same protocol on its controller listener")
@@ -148,7 +148,7 @@ func (m *membership) checkRoutes(ctx context.Context) {
 
 // reachesCluster reports whether a peer is up, and a node has been heard to be in a cluster.
 func (m *membership) reachesCluster() bool {
-	return m.hasPeer() && len(m.meeting.transport.Founded()) > 0
+	return m.hasPeer() && len(m.meeting.transport.InCluster()) > 0
 }
 
 func (m *membership) hasPeer() bool {

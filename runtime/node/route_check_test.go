@@ -20,15 +20,15 @@ func TestANodeThatReachesNoOtherNamesTheRemedy(t *testing.T) {
 		"voters that are down":         {routeCheck{routes: two}, []routeState{routeClosed, routeClosed}, false, "Nothing listens at a:1, b:1", "standalone"},
 		"a name and a firewall":        {routeCheck{routes: two}, []routeState{routeUnreachable, routeUnknownHost}, false, "b:1 does not resolve. a:1 cannot be reached", "listens"},
 		"only the peer has TLS":        {routeCheck{routes: one}, []routeState{routeSilent}, false, "--cluster-cert", "refused"},
-		"only this node has TLS":       {routeCheck{routes: one, tls: true}, []routeState{routeGreets}, true, "and a:1 does not", "refused"},
+		"only this node has TLS":       {routeCheck{routes: one, tls: true}, []routeState{routeAnswers}, true, "and a:1 does not", "refused"},
 		"another CA":                   {routeCheck{routes: one, tls: true}, []routeState{routeSilent}, true, "a CA that all trust", "frozen"},
-		"another key":                  {routeCheck{routes: one}, []routeState{routeGreets}, true, "the same --cluster-key", "TLS"},
+		"another key":                  {routeCheck{routes: one}, []routeState{routeAnswers}, true, "the same --cluster-key", "TLS"},
 	} {
 		if got := c.check.step(c.states, c.refused); !strings.Contains(got, c.says) || strings.Contains(got, c.not) {
 			t.Errorf("%s: got %q, want %q and no %q", name, got, c.says, c.not)
 		}
 	}
-	if got := kafkas.step([]routeState{routeGreets}, false); got != "" {
+	if got := kafkas.step([]routeState{routeAnswers}, false); got != "" {
 		t.Errorf("a route that is about to connect: got %q", got)
 	}
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/sluicehq/sluice/topologies"
 )
 
-// schemaService is the node's schema registry, and the decoder that all its parts share.
+// schemaService is the node's schema registry, and the decoder that all the node's actors share.
 type schemaService struct {
 	registry *hosted.Registry
 	client   *schema.Client

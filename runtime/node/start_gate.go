@@ -76,7 +76,7 @@ func (m *membership) peerView(since time.Time) peerView {
 	}
 	routed := m.meeting.transport.Routed()
 	v.routed = len(routed) - len(v.missing(routed))
-	v.inCluster = len(m.meeting.transport.Founded()) > 0
+	v.inCluster = len(m.meeting.transport.InCluster()) > 0
 	return v
 }
 

@@ -21,7 +21,7 @@ import (
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
-// reporter reads the other parts for the status, the health and the metrics. It has no state,
+// reporter reads the node's other services for the status, the health and the metrics. It has no state,
 // and works from Open on: before the node has a broker, and while it stops.
 type reporter struct {
 	env      *environment
@@ -80,7 +80,7 @@ func (r *reporter) statusWith(kafka *admin.KafkaStatus) admin.Status {
 		s.Store.Writable, s.Store.Reason = false, err.Error()
 	}
 	for _, d := range r.env.store.Doubts() {
-		s.Store.InDoubt = append(s.Store.InDoubt, d.String())
+		s.Store.PossiblyLost = append(s.Store.PossiblyLost, d.String())
 	}
 	stats, err := r.env.store.Figures()
 	if err != nil {
@@ -106,9 +106,9 @@ func (r *reporter) statusWith(kafka *admin.KafkaStatus) admin.Status {
 	return s
 }
 
-func reasonsOf(part string, state agent.State, texts []string) (reasons []admin.Reason) {
+func reasonsOf(path string, state agent.State, texts []string) (reasons []admin.Reason) {
 	for _, text := range texts {
-		reasons = append(reasons, admin.Reason{Part: part, State: state, Reason: text})
+		reasons = append(reasons, admin.Reason{Part: path, State: state, Reason: text})
 	}
 	return reasons
 }

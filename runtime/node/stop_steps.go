@@ -34,7 +34,7 @@ func (s *stopSteps) RefuseChanges(ctx context.Context) {
 
 func (s *stopSteps) owner() task.Owner { return task.Logged(s.env.Log, "shutdown") }
 
-func (s *stopSteps) HandOver(ctx context.Context) { s.cluster.handOver(ctx) }
+func (s *stopSteps) TransferLeadership(ctx context.Context) { s.cluster.handOver(ctx) }
 
 func (s *stopSteps) StopBackground() {
 	s.background.stop()

@@ -116,9 +116,9 @@ func (t *topics) warnOfMissingACLs(p topologies.Plan, topology *topologies.Topol
 	}
 }
 
-func addWarning(p topologies.Plan, part, warning string) {
+func addWarning(p topologies.Plan, path, warning string) {
 	for i := range p.Changes {
-		if c := &p.Changes[i]; c.Part() == part {
+		if c := &p.Changes[i]; c.Part() == path {
 			c.Warning = strings.TrimPrefix(c.Warning+"; "+warning, "; ")
 		}
 	}

@@ -78,7 +78,7 @@ func (m *membership) peerTraffic(figures []transport.PeerFigures) (all []nodesta
 			continue
 		}
 		p := heard[member.Node]
-		peer := nodestats.PeerTraffic{Node: nameOf(member), Up: p.Up, Line: p.Line, RoundTripSeconds: p.RoundTrip.Seconds(), ThrottledBytes: throttled[member.Node]}
+		peer := nodestats.PeerTraffic{Node: nameOf(member), Up: p.Up, Direct: p.Line, RoundTripSeconds: p.RoundTrip.Seconds(), ThrottledBytes: throttled[member.Node]}
 		for l, lane := range p.Lanes {
 			peer.Lanes = append(peer.Lanes, nodestats.LaneTraffic{
 				Lane: transport.Lane(l).String(), Sent: lane.BytesOut, Received: lane.BytesIn, Dropped: lane.Dropped, InFlight: lane.InFlight,

@@ -14,7 +14,7 @@ import (
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
-const sourcePart, sinkPart = "agent/a/source/r", "agent/a/sink/k"
+const sourcePath, sinkPath = "agent/a/source/r", "agent/a/sink/k"
 
 // flowing is an agent whose busy source has read a file.
 func flowing() verdict.Snapshot {
@@ -29,7 +29,7 @@ func flowing() verdict.Snapshot {
 func changing(source, sink topologies.Action, property string) topologies.Plan {
 	return topologies.Plan{
 		Changes: []topologies.Change{{Agent: "a", Category: kinds.Source, Name: "r", Action: source}, {Agent: "a", Category: kinds.Sink, Name: "k", Action: sink}},
-		Edits:   []topologies.Edit{{Part: sourcePart, Property: property}},
+		Edits:   []topologies.Edit{{Part: sourcePath, Property: property}},
 	}
 }
 
@@ -47,12 +47,12 @@ func TestAChangeIsCheckedByWhatItHasChanged(t *testing.T) {
 	same := func(*verdict.Snapshot) {}
 	sinkIs := func(s agent.State, reason string) state {
 		return func(now *verdict.Snapshot) {
-			now.NotRunning[sinkPart] = verdict.Finding{Part: sinkPart, Reason: reason, State: s}
+			now.NotRunning[sinkPath] = verdict.Finding{Path: sinkPath, Reason: reason, State: s}
 		}
 	}
 	refused, refusedAgain := sinkIs(agent.Backoff, "from port 4001: refused"), sinkIs(agent.Backoff, "from port 57002: refused")
 	nothingRead := func(s *verdict.Snapshot) { s.Agents[0].Sources[0].Ledger = agent.Ledger{} }
-	quiet := func(s *verdict.Snapshot) { s.Agents[0].Sources[0].Busy = false }
+	idle := func(s *verdict.Snapshot) { s.Agents[0].Sources[0].Busy = false }
 	letters := func(dead, delivered int64) state {
 		return func(s *verdict.Snapshot) {
 			a := &s.Agents[0]
@@ -101,14 +101,14 @@ func TestAChangeIsCheckedByWhatItHasChanged(t *testing.T) {
 		"a new group hides a typo":    {files(1), files(3, "f"), editedPath, "failing: it was reading files"},
 		"only a header is added":      {same, nothingRead, changing("restart", "keep", "fileHeader"), "works"},
 		"a group is removed":          {files(2, "old"), files(1, "old"), newPath, "works"},
-		"it was quiet before":         {quiet, nothingRead, newPath, "works"},
+		"it was idle before":          {idle, nothingRead, newPath, "works"},
 		"its channel is full":         {same, func(s *verdict.Snapshot) { nothingRead(s); s.Agents[0].Sources[0].BlockedBy = "c" }, newPath, "works"},
 		"a filter drops all":          {same, func(s *verdict.Snapshot) { s.Agents[0].Sources[0].Ledger = agent.Ledger{Dropped: 9} }, newPath, "failing: it was busy, and now drops"},
-		"a quiet one loses its files": {quiet, func(s *verdict.Snapshot) {
+		"an idle one loses its files": {idle, func(s *verdict.Snapshot) {
 			nothingRead(s)
 			*s.Agents[0].Sources[0].Files = api.FileList{EmptyGroups: []string{"f"}}
 		}, newPath, "failing: it was reading files"},
-		"it has long been idle": {func(s *verdict.Snapshot) { quiet(s); s.At = s.At.Add(verdict.Recent) }, func(s *verdict.Snapshot) {
+		"it has long been idle": {func(s *verdict.Snapshot) { idle(s); s.At = s.At.Add(verdict.Recent) }, func(s *verdict.Snapshot) {
 			nothingRead(s)
 			*s.Agents[0].Sources[0].Files = api.FileList{EmptyGroups: []string{"f"}}
 		}, newPath, "works"},

@@ -100,8 +100,8 @@ func (t *Transport) Foreign() []Foreign {
 	return slices.SortedFunc(maps.Values(f.nodes), func(a, b Foreign) int { return strings.Compare(a.Name, b.Name) })
 }
 
-// Founded lists the nodes that have said that they are in a cluster: in this node's, if it has one.
-func (t *Transport) Founded() []int32 {
+// InCluster lists the nodes that have said that they are in a cluster: in this node's, if it has one.
+func (t *Transport) InCluster() []int32 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return slices.Clone(t.founded)

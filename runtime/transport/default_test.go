@@ -24,7 +24,7 @@ func routedBytes(t *testing.T, n *node) (sum int64) {
 	return sum
 }
 
-func withLines(value string) func(*transport.Options) {
+func withDirect(value string) func(*transport.Options) {
 	return func(o *transport.Options) { o.Lines = value }
 }
 
@@ -35,15 +35,15 @@ func TestRecordsTravelDirectlyUnlessANodeOptsOut(t *testing.T) {
 		direct bool
 	}{
 		"defaults":        {"", "", true},
-		"off and default": {transport.NoLines, "", false},
-		"any and a port":  {transport.AnyLines, "6223", true},
+		"off and default": {transport.DirectOff, "", false},
+		"any and a port":  {transport.DirectAny, "6223", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w := &embeddedWorld{}
 			announced := make(chan struct{}, 16)
 			listens := func(o *transport.Options) { o.Remember = func(map[int32]string) { announced <- struct{}{} } }
-			a, b := join(t, w, 1, withLines(c.a), listens), join(t, w, 2, withLines(c.b), listens)
+			a, b := join(t, w, 1, withDirect(c.a), listens), join(t, w, 2, withDirect(c.b), listens)
 			a.see(t, 2, true)
 			b.see(t, 1, true)
 			want(t, announced, "an announcement")
@@ -88,7 +88,7 @@ func TestAStalledReceiverOfLargeFramesIsNotCutOff(t *testing.T) {
 			t.Fatalf("%d bytes came, want %d", n, size)
 		}
 	}
-	if cut := a.Server().NumSlowConsumers() + b.Server().NumSlowConsumers(); cut > 0 {
-		t.Errorf("%d slow consumers", cut)
+	if dropped := a.Server().NumSlowConsumers() + b.Server().NumSlowConsumers(); dropped > 0 {
+		t.Errorf("%d slow consumers", dropped)
 	}
 }

@@ -23,8 +23,8 @@ import (
 
 // Values of NATS.Lines.
 const (
-	NoLines  = "off" // no direct connections
-	AnyLines = "any" // the default, as is a port number
+	DirectOff = "off" // no direct connections
+	DirectAny = "any" // the default, as is a port number
 )
 
 // stallTimeout ends a direct connection of which the peer reads nothing.
@@ -65,7 +65,7 @@ func (t *Transport) newAcceptor(routes server.ClusterOpts, arrive arrival) *dire
 func (t *Transport) connectDirect(node int32, addresses []string, serverID string) {
 	p := (*t.peers.Load())[node]
 	// A relayed peer gets none: its link is broken, and would lose the records that the relay delivers.
-	if t.o.Lines == NoLines || p == nil || !p.up.Load() || t.router.hop(node) != node {
+	if t.o.Lines == DirectOff || p == nil || !p.up.Load() || t.router.hop(node) != node {
 		return
 	}
 	password, _ := t.o.routeLogin().Password()

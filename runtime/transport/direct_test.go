@@ -20,7 +20,7 @@ func lined(n *node) bool { return n.Figures().Peers[0].Line }
 type routedWorld struct{ embeddedWorld }
 
 func (w *routedWorld) start(o transport.Options) (*transport.Transport, error) {
-	o.Lines = transport.NoLines
+	o.Lines = transport.DirectOff
 	return w.embeddedWorld.start(o)
 }
 

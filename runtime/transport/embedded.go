@@ -66,9 +66,9 @@ func embed(o Options, t *Transport, arrive arrival) (carrier, error) {
 	}
 	options.Accounts, options.Nkeys, options.Cluster.PinnedAccounts = accounts, users, names
 	w := &wired{options: options.Clone()} // the server changes its own
-	if o.Lines != NoLines && !direct.Supported() {
+	if o.Lines != DirectOff && !direct.Supported() {
 		t.log.Warn("this program's nats-server takes no direct connections; replicating over the NATS route, which uses more CPU; pin the version that sluice requires in go.mod", "version", server.VERSION)
-	} else if o.Lines != NoLines {
+	} else if o.Lines != DirectOff {
 		w.acceptor = t.newAcceptor(options.Cluster, arrive)
 		options.CustomRouterAuthentication = w.acceptor
 	}

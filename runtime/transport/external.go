@@ -265,21 +265,21 @@ func (l *link) options(t *Transport, lane Lane) []nats.Option {
 	}
 }
 
-// close flushes what it can, and cuts the sockets if a server that hangs holds it up.
+// close flushes what it can, and closes the sockets if a server that hangs holds it up.
 func (l *link) close() {
-	cut := time.AfterFunc(lanes*flushMax, l.dialer.abort)
-	defer cut.Stop()
+	timeout := time.AfterFunc(lanes*flushMax, l.dialer.abort)
+	defer timeout.Stop()
 	l.wired.close()
 	l.dialer.abort()
 }
 
 const (
 	dialMax = 2 * time.Second // name lookup and TCP handshake
-	// greetingMax bounds a server's first line, which the client library buffers whole.
-	greetingMax = 1 << 20
+	// infoLineMax bounds a server's first line, which the client library buffers whole.
+	infoLineMax = 1 << 20
 )
 
-var errNoGreeting = errors.New("not a NATS server: its first line exceeds 1 MiB")
+var errNoInfoLine = errors.New("not a NATS server: its first line exceeds 1 MiB")
 
 // dialer opens the sockets to an external NATS server. The client library cannot
 // interrupt a handshake, so abort closes the sockets under it.
@@ -316,17 +316,17 @@ func (d *laneDialer) Dial(network, address string) (net.Conn, error) {
 
 type serverConn struct {
 	net.Conn
-	release func() bool
-	greeted bool // a line feed has arrived
-	read    int  // bytes before that
+	release  func() bool
+	infoRead bool // a line feed has arrived
+	read     int  // bytes before that
 }
 
 func (c *serverConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	if !c.greeted {
-		c.greeted = bytes.IndexByte(b[:n], '\n') >= 0
-		if c.read += n; c.read > greetingMax {
-			return 0, errNoGreeting
+	if !c.infoRead {
+		c.infoRead = bytes.IndexByte(b[:n], '\n') >= 0
+		if c.read += n; c.read > infoLineMax {
+			return 0, errNoInfoLine
 		}
 	}
 	return n, err

@@ -38,7 +38,7 @@ func migrate(o Options, t *Transport, arrive arrival) (carrier, error) {
 	m := &migrating{t: t, heard: map[int32]sighting{}}
 	old := o
 	old.Listen, old.Advertise, old.Routes, old.Key, old.TLS = o.Previous.Listen, o.Previous.Advertise, o.Previous.Routes, o.Previous.Key, nil
-	old.Lines = NoLines
+	old.Lines = DirectOff
 	var err error
 	m.previous, err = embed(old, t, func(lane Lane, data []byte) {
 		if data, ok := rekey(data, old.Key, o.Key); ok {

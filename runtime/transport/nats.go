@@ -34,7 +34,7 @@ type NATS struct {
 	// Advertise is HOST:PORT that other servers are told of this one, where they
 	// do not reach it at Listen; "" leaves that to what they see.
 	Advertise string
-	// Lines set to NoLines has routes carry the records too. Otherwise they go over
+	// Lines set to DirectOff has routes carry the records too. Otherwise they go over
 	// direct connections to the Listen port of other nodes.
 	Lines string
 	// Clients is given the connections of Kafka's clients to Listen; see sharedport.Options.Client.

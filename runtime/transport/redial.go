@@ -134,7 +134,7 @@ func (r *redialer) learn(routes map[int32][]*server.RouteInfo) {
 		if _, known := r.addresses[node]; at >= 0 && (!known || r.resolved[node] != a.Server) {
 			r.addresses[node], r.resolved[node] = r.asConfigured(cmp.Or(a.Host, routes[node][at].IP), a.Port), a.Server
 		}
-		if at >= 0 && (a.Direct || a.Greets) {
+		if at >= 0 && (a.Direct || a.AnyDirect) {
 			r.t.connectDirect(node, r.candidates(node), a.Server)
 		}
 		for other, address := range a.Peers {
@@ -216,7 +216,7 @@ func (r *redialer) announce(routes map[int32][]*server.RouteInfo) {
 		return // the server is shutting down
 	}
 	a := announcement{Server: r.server.ID(), Host: r.options.Cluster.Host, Port: strconv.Itoa(listening.Port), Peers: maps.Clone(r.addresses)}
-	a.Direct = r.t.o.Lines != NoLines && direct.Supported()
+	a.Direct = r.t.o.Lines != DirectOff && direct.Supported()
 	if url := r.t.controllerURL.Load(); url != nil {
 		a.Controller = *url
 	}

@@ -63,7 +63,7 @@ func isRefusal(line string) bool {
 
 func (l *serverLog) warn(format string, v []any) {
 	text := fmt.Sprintf(format, v...)
-	if strings.Contains(text, `authentication error - User "`+direct.User+`"`) && l.t.o.Lines != NoLines {
+	if strings.Contains(text, `authentication error - User "`+direct.User+`"`) && l.t.o.Lines != DirectOff {
 		return // see direct.Acceptor.Check
 	}
 	if strings.Contains(text, "Route Accept Error") && strings.Contains(text, "i/o timeout") {

@@ -7,9 +7,9 @@ import (
 
 // previousAnnouncement has what only nodes of 65756b96 announce.
 type previousAnnouncement struct {
-	// Greets says that it takes direct connections of either kind. Such a node waits for a greeting
+	// AnyDirect says that it takes direct connections of either kind. Such a node waits for the peer's handshake
 	// on those that it opens, so this one must not set the field.
-	Greets bool `json:"direct,omitempty"`
+	AnyDirect bool `json:"direct,omitempty"`
 }
 
 var errNoRollingUpgrade = errors.New("it runs a release before 65756b96, from which there is no rolling upgrade: stop all nodes, then start them with this release")

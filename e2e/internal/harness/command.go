@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// ExitDisk is the exit code of everything that the disk is to blame for.
+// ExitDisk is the exit code of every disk error.
 const ExitDisk = 74
 
 // ExpectExit runs a command, and returns all that it printed.

@@ -8,8 +8,8 @@ import (
 	"github.com/sluicehq/sluice/internal/testing/totals"
 )
 
-// Doubt is one line of what check and repair report.
-type Doubt struct {
+// PossibleLoss is a range of offsets that check and repair report as damaged.
+type PossibleLoss struct {
 	Log         string
 	First, Next int
 	What        string

@@ -119,8 +119,8 @@ func (g *Billing) AwaitAll(tr *Trial) {
 	Until(t, "the group has read every offset", func() bool { return g.Read() >= want })
 }
 
-// Judge says what went wrong, when all members have left.
-func (g *Billing) Judge() {
+// Verify says what went wrong, when all members have left.
+func (g *Billing) Verify() {
 	t := g.c.T
 	t.Helper()
 	t.Logf("partitions were given away %d times", g.moves)

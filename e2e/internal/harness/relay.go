@@ -129,13 +129,13 @@ func (r *Relay) AwaitReady() {
 	Until(r.t, "the agent is ready", func() bool { return strings.HasPrefix(r.Agent.Get("/readyz"), "200") })
 }
 
-// AwaitUnready waits until each of the parts is a reason for the agent not to be ready.
-func (r *Relay) AwaitUnready(parts ...string) {
+// AwaitUnready waits until each of the components is a reason for the agent not to be ready.
+func (r *Relay) AwaitUnready(components ...string) {
 	r.t.Helper()
-	for _, part := range parts {
-		Until(r.t, part+" is not ready", func() bool {
+	for _, component := range components {
+		Until(r.t, component+" is not ready", func() bool {
 			health := strings.Join(strings.Fields(r.Agent.Get("/readyz?verbose")), "")
-			return strings.HasPrefix(health, "503") && strings.Contains(health, `"part":"agent/a/`+part+`","state":"BACKOFF"`)
+			return strings.HasPrefix(health, "503") && strings.Contains(health, `"part":"agent/a/`+component+`","state":"BACKOFF"`)
 		})
 	}
 }

@@ -109,13 +109,13 @@ func (v *Volume) Usage() (used, size int64) {
 }
 
 // Exhaust takes every free block at once, so that a node does not see it coming as with Fill.
-func (v *Volume) Exhaust() (ballast string) {
+func (v *Volume) Exhaust() (filler string) {
 	v.t.Helper()
-	ballast = filepath.Join(v.Dir, "ballast")
+	filler = filepath.Join(v.Dir, "ballast")
 	// ext4 keeps what a failed call has allocated.
-	out, _ := exec.Command("env", "LC_ALL=C", "fallocate", "-l", "1T", ballast).CombinedOutput()
+	out, _ := exec.Command("env", "LC_ALL=C", "fallocate", "-l", "1T", filler).CombinedOutput()
 	MustContain(v.t, string(out), "No space left")
-	return ballast
+	return filler
 }
 
 // Small is a volume of its own with little room.
@@ -142,14 +142,14 @@ func Small(t *testing.T, dir, size string) {
 }
 
 // Fill leaves at most the given number of bytes on the volume.
-func Fill(t *testing.T, dir string, left int64) (ballast string) {
+func Fill(t *testing.T, dir string, left int64) (filler string) {
 	t.Helper()
 	var st syscall.Statfs_t
 	if err := syscall.Statfs(dir, &st); err != nil {
 		t.Fatal(err)
 	}
-	ballast = filepath.Join(dir, "ballast")
-	f, err := os.Create(ballast)
+	filler = filepath.Join(dir, "ballast")
+	f, err := os.Create(filler)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -160,5 +160,5 @@ func Fill(t *testing.T, dir string, left int64) (ballast string) {
 			break // full
 		}
 	}
-	return ballast
+	return filler
 }

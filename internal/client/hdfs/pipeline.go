@@ -189,7 +189,7 @@ func (p *pipeline) failure() error {
 
 var errPipelineClosed = errors.New("the pipeline is closed")
 
-// close ends the pipeline, and hands over the packets that are not acknowledged.
+// close ends the pipeline, and returns the packets that are not acknowledged.
 func (p *pipeline) close() (acked int64, unacked []packet) {
 	p.fail(errPipelineClosed)
 	p.mu.Lock()

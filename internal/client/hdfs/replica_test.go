@@ -17,7 +17,7 @@ func decodePacket(wire []byte, offset int64) ([]byte, error) {
 	return d.next(bytes.NewReader(wire))
 }
 
-func TestAPacketIsCheckedAndCutToTheOffset(t *testing.T) {
+func TestAPacketIsCheckedAndTrimmedToTheOffset(t *testing.T) {
 	data := bytes.Repeat([]byte("0123456789"), 130)
 	wire := encodePacket(1024, data)
 	if got, err := decodePacket(wire, 1027); err != nil || !bytes.Equal(got, data[3:]) {

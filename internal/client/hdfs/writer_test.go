@@ -284,7 +284,7 @@ func TestRewindDropsOnlyUnsentBytes(t *testing.T) {
 	}
 }
 
-func TestAPanicWhileReadingAcksFailsTheFileAndBlamesNoDataNode(t *testing.T) {
+func TestAPanicWhileReadingAcksFailsTheFileAndExcludesNoDataNode(t *testing.T) {
 	_, c := startCluster(t)
 	ctx := t.Context()
 	w, err := c.Create(ctx, "/f")

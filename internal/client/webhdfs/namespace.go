@@ -113,7 +113,7 @@ func (c *Client) Delete(ctx context.Context, path string) error {
 	return c.call(ctx, request{http.MethodDelete, "DELETE", path, url.Values{"recursive": {"false"}}}, &outcome{})
 }
 
-// Truncate cuts a file to length, and must be repeated until it is done: cutting within a
+// Truncate shortens a file to length, and must be repeated until it is done: truncating within a
 // block goes on in the background. Done also means that the file has no writer. WebHDFS
 // cannot revoke a lease; this starts recovery once the holder has been gone for a minute.
 func (c *Client) Truncate(ctx context.Context, path string, length int64) (done bool, err error) {

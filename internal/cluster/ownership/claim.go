@@ -3,7 +3,7 @@
 // Copies come from clones of disks, restores and standbys. Each states a Claim, in the tier's store
 // and over its links. The rule has three parts:
 //
-//   - A copy yields to a claim that supersedes its own (Claim.Supersedes).
+//   - A copy stops for a claim that supersedes its own (Claim.Supersedes).
 //   - It makes a new claim only if the owner is gone, or the operator forces it (MayDisplace).
 //   - Disks that may be a clone do not inherit the claim that is on them (Decide).
 //
@@ -58,7 +58,7 @@ func (c Claim) Competes(other Claim) bool {
 	return !c.Standby && !other.Standby && c.Lineage.Compare(other.Lineage) != lineage.Unrelated
 }
 
-// Supersedes reports whether other must yield to c.
+// Supersedes reports whether other must stop for c.
 func (c Claim) Supersedes(other Claim) bool {
 	inStore := c.Dir != 0
 	switch {

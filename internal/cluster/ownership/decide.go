@@ -51,12 +51,12 @@ const (
 	Wait
 	// CatchUp with the store, in a new directory, if MayDisplace allows it.
 	CatchUp
-	// YieldToWriter stops the cluster for another copy that uses its directory.
-	YieldToWriter
-	// YieldToCopy stops it for Verdict.Copy.
-	YieldToCopy
-	// YieldToSite stops it with Verdict.Fence.
-	YieldToSite
+	// StopForWriter stops the cluster for another copy that uses its directory.
+	StopForWriter
+	// StopForCopy stops it for Verdict.Copy.
+	StopForCopy
+	// StopForSite stops it with Verdict.Fence.
+	StopForSite
 )
 
 // Verdict is the result of Decide.
@@ -85,13 +85,13 @@ func Decide(self Self, store Store) Verdict {
 	case self.Disks == Restored && mayHaveMore:
 		return Verdict{Action: CatchUp}
 	case successor.Dir != 0:
-		return Verdict{Action: YieldToCopy, Copy: successor}
+		return Verdict{Action: StopForCopy, Copy: successor}
 	case self.Disks == Running && behind, self.Disks == Remounted && store.Writer == Alive:
-		return Verdict{Action: YieldToWriter}
+		return Verdict{Action: StopForWriter}
 	case behind, mayHaveMore && self.Disks == Copied:
 		return Verdict{Action: CatchUp}
 	case fence.Set():
-		return Verdict{Action: YieldToSite, Fence: fence}
+		return Verdict{Action: StopForSite, Fence: fence}
 	case self.Disks == Remounted && store.Writer == Undecided:
 		return Verdict{Action: Wait}
 	}

@@ -210,9 +210,9 @@ func (w *world) guard(c *cluster, b *bucket) {
 	case Wait:
 	case CatchUp:
 		w.setFence(c, lineage.Fence{Kind: lineage.Restoring, By: ByTier})
-	case YieldToWriter, YieldToCopy:
+	case StopForWriter, StopForCopy:
 		w.setFence(c, lineage.Fence{Kind: lineage.Superseded, By: ByTier})
-	case YieldToSite:
+	case StopForSite:
 		w.setFence(c, verdict.Fence)
 	case Write:
 		w.writes(c)

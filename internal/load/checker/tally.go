@@ -83,18 +83,18 @@ func (o Order[K]) Add(sequence K, n int) (latest int, late bool) {
 // be empty. Only the caller knows whether a missing record is lost (C1) or was removed by
 // retention, so it asks Offset. A Stream is not safe for concurrent use.
 type Stream struct {
-	judge judge
+	rules judge
 	last  map[int32]Order[uint32] // by partition, for inOrder
 }
 
 // NewStream returns a Stream for h, which must not change any more.
 func NewStream(h *History) *Stream {
-	return &Stream{judge: judge{h: h, r: &Report{}, all: newSeen(h), short: len(h.Writers) == 1}, last: map[int32]Order[uint32]{}}
+	return &Stream{rules: judge{h: h, r: &Report{}, all: newSeen(h), short: len(h.Writers) == 1}, last: map[int32]Order[uint32]{}}
 }
 
 // Add checks the next record of its partition. A duplicate does not also count as out of order.
 func (s *Stream) Add(r *kgo.Record) {
-	j, e := &s.judge, EntryOf(r)
+	j, e := &s.rules, EntryOf(r)
 	if e.Control {
 		return
 	}
@@ -114,10 +114,10 @@ func (s *Stream) Add(r *kgo.Record) {
 }
 
 // Offset is where a record was read, or -1. Of several copies it prefers the acknowledged one.
-func (s *Stream) Offset(writer uint32, seq uint64) int64 { return s.judge.all[writer].First[seq] }
+func (s *Stream) Offset(writer uint32, seq uint64) int64 { return s.rules.all[writer].First[seq] }
 
 // Report has the violations so far, in Found and Examples.
-func (s *Stream) Report() *Report { return s.judge.r }
+func (s *Stream) Report() *Report { return s.rules.r }
 
 // EntryOf is what Judge needs of a record.
 func EntryOf(r *kgo.Record) Entry {

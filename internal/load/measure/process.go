@@ -144,14 +144,14 @@ func (l Latencies) Millis(percentile int) float64 {
 type Spread struct{ Median, Min, Max float64 }
 
 // SpreadOf takes one value from each run. It is zero without runs.
-func SpreadOf[R any](runs []R, figure func(R) float64) Spread {
+func SpreadOf[R any](runs []R, metric func(R) float64) Spread {
 	n := len(runs)
 	if n == 0 {
 		return Spread{}
 	}
 	all := make([]float64, n)
 	for i, r := range runs {
-		all[i] = figure(r)
+		all[i] = metric(r)
 	}
 	slices.Sort(all)
 	return Spread{(all[(n-1)/2] + all[n/2]) / 2, all[0], all[n-1]}

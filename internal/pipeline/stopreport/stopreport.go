@@ -32,20 +32,20 @@ func (e UnpublishedError) Error() string { return string(e) }
 
 const deadLettersSuffix = "/dead-letters"
 
-// LostPart is the part under which health shows a topology's LostError.
-func LostPart(topology string) string { return "topology/" + topology + "/lost" }
+// LostPath is the path under which health shows a topology's LostError.
+func LostPath(topology string) string { return "topology/" + topology + "/lost" }
 
-// DeadLettersPart is the same for a DeadLettersError.
-func DeadLettersPart(topology string) string { return "topology/" + topology + deadLettersSuffix }
+// DeadLettersPath is the same for a DeadLettersError.
+func DeadLettersPath(topology string) string { return "topology/" + topology + deadLettersSuffix }
 
-// UnpublishedPart is the same for an UnpublishedError.
-func UnpublishedPart(topology string) string { return "topology/" + topology + "/unpublished" }
+// UnpublishedPath is the same for an UnpublishedError.
+func UnpublishedPath(topology string) string { return "topology/" + topology + "/unpublished" }
 
-// Log has, for each part, the reports of the last change that made any. The zero Log is empty, and
+// Log has, for each path, the reports of the last change that made any. The zero Log is empty, and
 // safe for concurrent use.
 type Log struct {
 	mu     sync.Mutex
-	byPart map[string]report
+	byPath map[string]report
 }
 
 // textsMax bounds the texts of one report. Further ones are only counted.
@@ -63,9 +63,9 @@ type report struct {
 func (l *Log) Begin(topology string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for part, r := range l.byPart {
+	for path, r := range l.byPath {
 		r.outdated = r.outdated || r.topology == topology
-		l.byPart[part] = r
+		l.byPath[path] = r
 	}
 }
 
@@ -73,11 +73,11 @@ func (l *Log) Begin(topology string) {
 func (l *Log) Add(topology string, err error) {
 	switch e := err.(type) {
 	case LostError:
-		l.add(topology, LostPart(topology), string(e))
+		l.add(topology, LostPath(topology), string(e))
 	case UnpublishedError:
-		l.add(topology, UnpublishedPart(topology), string(e))
+		l.add(topology, UnpublishedPath(topology), string(e))
 	case DeadLettersError:
-		l.add(topology, DeadLettersPart(topology), string(e))
+		l.add(topology, DeadLettersPath(topology), string(e))
 	case interface{ Unwrap() error }:
 		l.Add(topology, e.Unwrap())
 	case interface{ Unwrap() []error }:
@@ -87,13 +87,13 @@ func (l *Log) Add(topology string, err error) {
 	}
 }
 
-func (l *Log) add(topology, part, text string) {
+func (l *Log) add(topology, path, text string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.byPart == nil {
-		l.byPart = map[string]report{}
+	if l.byPath == nil {
+		l.byPath = map[string]report{}
 	}
-	r := l.byPart[part]
+	r := l.byPath[path]
 	if r.outdated || time.Since(r.at) > reportTime {
 		r = report{topology: topology}
 	}
@@ -103,7 +103,7 @@ func (l *Log) add(topology, part, text string) {
 	} else {
 		r.omitted++
 	}
-	l.byPart[part] = r
+	l.byPath[path] = r
 }
 
 func (r report) String() string {
@@ -114,16 +114,16 @@ func (r report) String() string {
 	return text
 }
 
-// Recent returns the reports by part. Each has its time, so that a repeated loss reads differently.
+// Recent returns the reports by path. Each has its time, so that a repeated loss reads differently.
 // Those of dead letters are left out unless the node still has some.
 func (l *Log) Recent(hasDeadLetters bool) map[string]string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	maps.DeleteFunc(l.byPart, func(_ string, r report) bool { return time.Since(r.at) > reportTime })
+	maps.DeleteFunc(l.byPath, func(_ string, r report) bool { return time.Since(r.at) > reportTime })
 	texts := map[string]string{}
-	for part, r := range l.byPart {
-		if hasDeadLetters || !strings.HasSuffix(part, deadLettersSuffix) {
-			texts[part] = r.String()
+	for path, r := range l.byPath {
+		if hasDeadLetters || !strings.HasSuffix(path, deadLettersSuffix) {
+			texts[path] = r.String()
 		}
 	}
 	return texts

@@ -14,12 +14,12 @@ func TestReportsAreShownUntilTheyAreOutOfDate(t *testing.T) {
 		log.Add("other", errors.New("staged"))
 		log.Add("shop", errors.Join(DeadLettersError("kept"), LostError("gone")))
 		first := log.Recent(true)
-		if len(first) != 2 || first[LostPart("shop")] != "at 00:00:00.000 UTC, gone" {
+		if len(first) != 2 || first[LostPath("shop")] != "at 00:00:00.000 UTC, gone" {
 			t.Errorf("got %q, want the loss and the dead letters of shop", first)
 		}
 		time.Sleep(time.Second)
 		log.Add("shop", LostError("gone"))
-		if got := log.Recent(false); len(got) != 1 || got[LostPart("shop")] == first[LostPart("shop")] {
+		if got := log.Recent(false); len(got) != 1 || got[LostPath("shop")] == first[LostPath("shop")] {
 			t.Errorf("after a redrive and another loss: got %q, want only the new loss", got)
 		}
 		time.Sleep(reportTime + time.Second)
@@ -34,7 +34,7 @@ func TestAChangeReportsTheDeadLettersOfAllItsComponents(t *testing.T) {
 		var log Log
 		want := func(text string) {
 			t.Helper()
-			if got := log.Recent(true)[DeadLettersPart("shop")]; got != "at 00:00:00.000 UTC, "+text {
+			if got := log.Recent(true)[DeadLettersPath("shop")]; got != "at 00:00:00.000 UTC, "+text {
 				t.Errorf("got %q, want %q", got, text)
 			}
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/registry/hosted"
 )
 
-func TestOnlyTroubleOfTheServingPartsDelaysTheNextStop(t *testing.T) {
+func TestOnlyTroubleOfTheServingActorsDelaysTheNextStop(t *testing.T) {
 	for problem, delays := range map[admin.NodeProblem]bool{
 		{Cause: "slow_disk", Blocks: true}:                              true,
 		{Cause: "damaged_replica"}:                                      true,

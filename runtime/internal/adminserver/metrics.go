@@ -213,7 +213,7 @@ func (m meter) traffic(node string, t nodestats.Traffic) {
 	}
 	for _, p := range t.Peers {
 		m.gauge(peerUp, truth(p.Up), node, p.Node)
-		m.gauge(peerLine, truth(p.Line), node, p.Node)
+		m.gauge(peerLine, truth(p.Direct), node, p.Node)
 		m.counter(peerLimited, p.ThrottledBytes, node, p.Node)
 		if p.RoundTripSeconds > 0 {
 			m.gauge(peerTrip, p.RoundTripSeconds, node, p.Node)

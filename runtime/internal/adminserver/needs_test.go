@@ -24,17 +24,17 @@ func (list needs) text() string {
 		if n.op == 0 {
 			return n.note
 		}
-		var remarks []string
+		var notes []string
 		if n.clusterSuffices {
-			remarks = append(remarks, fmt.Sprintf("or %s on Cluster", acl.Title(n.op)))
+			notes = append(notes, fmt.Sprintf("or %s on Cluster", acl.Title(n.op)))
 		}
 		if n.note != "" {
-			remarks = append(remarks, n.note)
+			notes = append(notes, n.note)
 		}
 		if n.like != "" {
-			remarks = append(remarks, "like "+n.like)
+			notes = append(notes, "like "+n.like)
 		}
-		lines = append(lines, strings.TrimSuffix(n.grant()+" ("+strings.Join(remarks, "; ")+")", " ()"))
+		lines = append(lines, strings.TrimSuffix(n.grant()+" ("+strings.Join(notes, "; ")+")", " ()"))
 	}
 	return strings.Join(lines, ", ")
 }

@@ -119,14 +119,14 @@ type historyAPI struct{ *Server }
 // record samples the groups that the node coordinates, and then its own statistics, until it closes.
 func (a historyAPI) record() {
 	var groups broker.LagSampler
-	figures := a.state.Sampler()
+	sampler := a.state.Sampler()
 	a.lags.Run(a.closing, func(ctx context.Context) (lags []broker.GroupLag) {
 		now := time.Now()
 		if b := a.o.Broker(); b != nil {
 			lags = groups.Sample(ctx, b)
 		}
 		if a.closing.Err() == nil {
-			a.figures.Record(now, figures.Sample(groups.ByTopic()))
+			a.figures.Record(now, sampler.Sample(groups.ByTopic()))
 		}
 		return lags
 	})

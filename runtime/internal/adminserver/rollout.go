@@ -88,7 +88,7 @@ func (w rolloutWatch) confirm(ctx context.Context, r deploy.Rollout) error {
 			return nil
 		case len(p.problems) > 0 && (p.failed || now.Sub(lastHope) >= w.limit/3 || now.Sub(start) >= w.limit):
 			lines := slices.Concat([]string{fmt.Sprintf("not running after %s:", now.Sub(start).Round(time.Second))}, p.problems, p.held)
-			// The text does not blame the configuration: the cause may be a port or a peer.
+			// The text does not say that the configuration is wrong: the cause may be a port or a peer.
 			return admin.NewError(strings.Join(lines, "\n  "), admin.ErrBadConfig)
 		}
 		if !backoff.Sleep(ctx, rolloutPoll) {
@@ -201,7 +201,7 @@ func (p *progress) components(n admin.Status, a agent.Status, moved bool) {
 	} else {
 		v = verdict.Check(p.before[n.Node], now, plan, time.Since(p.start))
 	}
-	describe := func(f verdict.Finding) string { return fmt.Sprintf("%s on %s: %s", f.Part, n.Node, f.Reason) }
+	describe := func(f verdict.Finding) string { return fmt.Sprintf("%s on %s: %s", f.Path, n.Node, f.Reason) }
 	for _, f := range slices.Concat(v.Failing, v.Pending) {
 		p.problems = append(p.problems, describe(f))
 		p.failing, p.failed = p.failing || f.State == agent.Backoff, p.failed || f.State == agent.Failed
@@ -210,13 +210,13 @@ func (p *progress) components(n admin.Status, a agent.Status, moved bool) {
 		p.asBefore = append(p.asBefore, describe(v.AsBefore[0]))
 	}
 	for _, f := range v.AsBefore {
-		p.warnings[f.Part] = fmt.Sprintf("not running on %s, as before: %s", n.Node, f.Reason)
+		p.warnings[f.Path] = fmt.Sprintf("not running on %s, as before: %s", n.Node, f.Reason)
 	}
 	for _, f := range v.Unrelated {
-		p.warnings[f.Part] = fmt.Sprintf("unchanged, and not running on %s: %s", n.Node, f.Reason)
+		p.warnings[f.Path] = fmt.Sprintf("unchanged, and not running on %s: %s", n.Node, f.Reason)
 	}
 	for _, f := range v.Paused {
-		p.warnings[f.Part] = fmt.Sprintf("not checked on %s: %s", n.Node, f.Reason)
+		p.warnings[f.Path] = fmt.Sprintf("not checked on %s: %s", n.Node, f.Reason)
 	}
 	p.noteHeld(n, a, plan)
 	for _, f := range verdict.FilteredAfter(now, plan) {
@@ -272,7 +272,7 @@ func snapshotOf(n admin.Status) verdict.Snapshot {
 	s := verdict.Snapshot{At: time.Now(), Agents: n.Agents, NotRunning: map[string]verdict.Finding{}, LastLetter: map[string]time.Time{}}
 	for _, r := range n.Reasons() {
 		if _, known := s.NotRunning[r.Part]; r.Blocks && !known {
-			s.NotRunning[r.Part] = verdict.Finding{Part: r.Part, Reason: r.Reason, State: r.State}
+			s.NotRunning[r.Part] = verdict.Finding{Path: r.Part, Reason: r.Reason, State: r.State}
 		}
 	}
 	for _, q := range n.DeadLetterQueues {

@@ -90,9 +90,9 @@ func TestNetworkFaultsHitTheirLinksUntilTheyExpire(t *testing.T) {
 			}
 			for _, want := range []map[[2]int32]time.Duration{want, nil} {
 				for _, link := range [][2]int32{{1, 2}, {1, 3}, {2, 1}, {2, 3}, {3, 1}, {3, 2}} {
-					fate := networks[link[1]].Filter(transport.Frame{From: link[0]})
-					if fate != (transport.Fate{Drop: want[link] == dropped, Delay: max(0, want[link])}) {
-						t.Errorf("%s: link %v has %+v, want %v", text, link, fate, want[link])
+					effect := networks[link[1]].Filter(transport.Frame{From: link[0]})
+					if effect != (transport.Fate{Drop: want[link] == dropped, Delay: max(0, want[link])}) {
+						t.Errorf("%s: link %v has %+v, want %v", text, link, effect, want[link])
 					}
 				}
 				time.Sleep(chaos.DefaultFor + time.Second)

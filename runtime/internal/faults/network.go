@@ -28,14 +28,14 @@ type rule struct {
 }
 
 // Filter is the node's transport.Filter. Overlapping faults add up.
-func (n *Network) Filter(frame transport.Frame) (fate transport.Fate) {
+func (n *Network) Filter(frame transport.Frame) (effect transport.Fate) {
 	for _, r := range n.current() {
 		if r.fromAll || slices.Contains(r.from, frame.From) {
-			fate.Drop = fate.Drop || rand.Float64()*100 < r.percent
-			fate.Delay += r.delay + rand.N(r.jitter+1)
+			effect.Drop = effect.Drop || rand.Float64()*100 < r.percent
+			effect.Delay += r.delay + rand.N(r.jitter+1)
 		}
 	}
-	return fate
+	return effect
 }
 
 func (n *Network) current() []*rule {

@@ -105,7 +105,7 @@ func (g *gateway) claim(s *session, host string) error {
 	return err
 }
 
-func (g *gateway) yieldAll(claims []claim) (holders []string) {
+func (g *gateway) resolveClaims(claims []claim) (holders []string) {
 	return task.Map(claims, func(c claim) string { return g.endOtherSessions(c.Host, c.ID, c.Address) })
 }
 

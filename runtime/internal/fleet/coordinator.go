@@ -38,7 +38,7 @@ func (s *Service) coordinate(run *supervise.Run) {
 
 func (c *coordinator) pass(ctx context.Context) {
 	image := c.image()
-	if b, err := c.node.brokerParts(); err != nil || !image.Uses(controller.Fleet) || b.leaders.ControllerNode() != b.catalog.Node() || !c.node.Current() || c.standing().passive != nil {
+	if b, err := c.node.brokerServices(); err != nil || !image.Uses(controller.Fleet) || b.leaders.ControllerNode() != b.catalog.Node() || !c.node.Current() || c.standing().passive != nil {
 		clear(c.timers)
 		clear(c.withoutHosts)
 		c.firstLook = time.Time{}

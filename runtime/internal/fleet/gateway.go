@@ -149,7 +149,7 @@ func (g *gateway) receive(client uint64, payload []byte) {
 	switch f, ok := DecodeFrame(payload); {
 	case ok && f.Op == OpPing:
 		task.Notify(s.pong)
-	case !ok, s.member.Load() == nil && (f.Op != OpHello || s.greeted.Swap(true)):
+	case !ok, s.member.Load() == nil && (f.Op != OpHello || s.helloSeen.Swap(true)):
 		g.drop(s)
 	case f.Op == OpSegment && segment.UnmarshalBinary(f.Data) == nil:
 		segment.From = int32(client)

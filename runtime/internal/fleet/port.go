@@ -139,16 +139,16 @@ var errBusy = errors.New("the node is busy with other hosts")
 // admission queues new connections, so that a reconnecting fleet leaves CPU for producers.
 // A host that waits costs nothing, while one that times out and retries costs another handshake.
 type admission struct {
-	// lanes, chosen by IP address, take turns, so that one busy address keeps no other out.
-	lanes  [64]task.Semaphore
+	// queues, chosen by IP address, take turns, so that one busy address keeps no other out.
+	queues [64]task.Semaphore
 	pace   *rate.Limiter
 	logins task.Semaphore
 }
 
 func newAdmission() *admission {
 	a := &admission{pace: rate.NewLimiter(minAdmitRate, minAdmitRate), logins: make(task.Semaphore, maxLogins)}
-	for i := range a.lanes {
-		a.lanes[i] = make(task.Semaphore, 1)
+	for i := range a.queues {
+		a.queues[i] = make(task.Semaphore, 1)
 	}
 	return a
 }
@@ -157,11 +157,11 @@ func newAdmission() *admission {
 func (a *admission) wait(ctx, handshake context.Context, ip string, hostsPerNode int) error {
 	ctx, cancel := context.WithTimeout(ctx, maxAdmitWait)
 	defer cancel()
-	lane := a.lanes[crc32.ChecksumIEEE([]byte(ip))%uint32(len(a.lanes))]
-	if lane.Acquire(ctx) != nil {
+	queue := a.queues[crc32.ChecksumIEEE([]byte(ip))%uint32(len(a.queues))]
+	if queue.Acquire(ctx) != nil {
 		return errBusy
 	}
-	defer lane.Release()
+	defer queue.Release()
 	a.pace.SetLimit(rate.Limit(max(minAdmitRate, float64(hostsPerNode)/admitFleetIn.Seconds())))
 	if a.pace.Wait(ctx) != nil || a.logins.Acquire(ctx) != nil {
 		return errBusy

@@ -50,7 +50,7 @@ type storedHost struct {
 
 // image is empty while the node has no broker.
 func (r *Registry) image() *controller.Image {
-	if b, err := r.node.brokerParts(); err == nil {
+	if b, err := r.node.brokerServices(); err == nil {
 		return b.catalog.Controller().Image()
 	}
 	return new(controller.Image)
@@ -58,7 +58,7 @@ func (r *Registry) image() *controller.Image {
 
 // Ready fails while the node has no metadata.
 func (r *Registry) Ready() error {
-	_, err := r.node.brokerParts()
+	_, err := r.node.brokerServices()
 	return err
 }
 
@@ -66,7 +66,7 @@ func (r *Registry) Ready() error {
 func (r *Registry) Enabled() bool { return r.image().Uses(controller.Fleet) }
 
 func (r *Registry) alter(ctx context.Context, changes ...controller.ObjectChange) error {
-	b, err := r.node.brokerParts()
+	b, err := r.node.brokerServices()
 	if err != nil {
 		return err
 	}

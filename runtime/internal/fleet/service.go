@@ -55,19 +55,19 @@ type Node struct {
 	Schema func(ctx context.Context, principal, host, path string) schema.Relayed
 }
 
-// brokerParts are the parts of a broker that the fleet uses.
-type brokerParts struct {
+// brokerServices are what the fleet uses of a broker.
+type brokerServices struct {
 	catalog *broker.Catalog
 	leaders *broker.Leaders
 	target  func(partition.ID) (producer.Target, error) // to write to, whichever node leads it
 }
 
-func (n *Node) brokerParts() (brokerParts, error) {
+func (n *Node) brokerServices() (brokerServices, error) {
 	b, err := n.Broker()
 	if err != nil {
-		return brokerParts{}, err
+		return brokerServices{}, err
 	}
-	return brokerParts{b.Catalog, b.Leaders, b.Appender.Target}, nil
+	return brokerServices{b.Catalog, b.Leaders, b.Appender.Target}, nil
 }
 
 // Service is the fleet on one node. A node without a port for hosts still shows and steers them.
@@ -168,7 +168,7 @@ func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return
 		}
-		answer = s.gateway.yieldAll(claims)
+		answer = s.gateway.resolveClaims(claims)
 	case "prechecks":
 		var q prechecks
 		if err := json.NewDecoder(r.Body).Decode(&q); err != nil {

@@ -21,12 +21,12 @@ type session struct {
 	// claim is set once the session has proved that it may be the host, and identifies it among all nodes.
 	claim atomic.Pointer[string]
 	// member is set by a successful hello.
-	member  atomic.Pointer[member]
-	mux     atomic.Pointer[mux.Mux] // nil until the hello has succeeded
-	greeted atomic.Bool
-	reports *rate.Limiter
-	pong    chan struct{}
-	calls   sync.WaitGroup
+	member    atomic.Pointer[member]
+	mux       atomic.Pointer[mux.Mux] // nil until the hello has succeeded
+	helloSeen atomic.Bool
+	reports   *rate.Limiter
+	pong      chan struct{}
+	calls     sync.WaitGroup
 	// finalStored keeps the final report from being written twice: its host may be back at another node.
 	finalStored atomic.Bool
 

@@ -29,7 +29,7 @@ func (w writer) serve(ctx context.Context, h *storedHost, address string, f Fram
 	if f.Op != OpTopic && f.Op != OpPosition && f.Op != OpAppend || json.Unmarshal(f.JSON, &p) != nil {
 		return nil, fmt.Errorf("sluice %s does not understand call %d; upgrade the cluster", w.node.Version, f.Op)
 	}
-	b, err := w.node.brokerParts()
+	b, err := w.node.brokerServices()
 	if err != nil {
 		return nil, err
 	}

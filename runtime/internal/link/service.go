@@ -38,7 +38,7 @@ var (
 
 // Env is what links need of their node.
 type Env struct {
-	Broker   func() *broker.Broker // nil while there is none; the jobs get only its parts
+	Broker   func() *broker.Broker // nil while there is none; the jobs get only session.BrokerServices
 	Clients  *localclient.Factory
 	Peers    *peerhttp.Network
 	Store    *persistence.Store
@@ -73,9 +73,9 @@ func New(env Env) *Service {
 	n := &session.Node{
 		Clients: env.Clients, Peers: env.Peers, Log: env.Log, Memory: env.Memory,
 		CheckStore: env.CheckStore, HasEdgeAgents: hasEdgeAgents,
-		Broker: func() session.BrokerParts {
+		Broker: func() session.BrokerServices {
 			b := env.Broker()
-			return session.BrokerParts{Catalog: b.Catalog, Leaders: b.Leaders}
+			return session.BrokerServices{Catalog: b.Catalog, Leaders: b.Leaders}
 		},
 	}
 	return &Service{Env: env, node: n, fetchers: map[string]*fetcher.Fetcher{}, states: map[string]*linkState{}}

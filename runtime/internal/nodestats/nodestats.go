@@ -63,13 +63,13 @@ type GroupLag struct {
 type PeerTraffic struct {
 	Node             string        `json:"node"`
 	Up               bool          `json:"up"`
-	Line             bool          `json:"line"` // records go there without NATS in between
+	Direct           bool          `json:"line"` // records go there without NATS in between
 	RoundTripSeconds float64       `json:"roundTripSeconds,omitempty"`
 	Lanes            []LaneTraffic `json:"lanes"`
 	ThrottledBytes   int64         `json:"throttledBytes,omitempty"` // sent under a replication throttle
 }
 
-// LaneTraffic is that of one of the ways to a node.
+// LaneTraffic is that of one transport.Lane, an ordered stream to a node.
 type LaneTraffic struct {
 	Lane     string `json:"lane"`
 	Sent     uint64 `json:"sent"` // bytes

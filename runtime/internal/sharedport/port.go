@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// silenceMax is how long a connection may take to show who it is. None is greeted for its silence:
+	// silenceMax is how long a connection may take to show who it is. A silent one is not taken for a node:
 	// a busy JVM takes seconds to send its first request, and would read the INFO line of NATS as a length.
 	silenceMax = 10 * time.Second
 	// clientsMax bounds the calls of Options.Client at a time. Further clients are disconnected.
@@ -63,7 +63,7 @@ func (p *Port) accept(ctx context.Context, owner task.Owner) {
 		conn, err := p.listener.Accept()
 		if err == nil {
 			failures = 0
-			p.running.Go(task.Guard(owner, func() { p.handOver(ctx, conn.(*net.TCPConn)) }))
+			p.running.Go(task.Guard(owner, func() { p.dispatch(ctx, conn.(*net.TCPConn)) }))
 			continue
 		}
 		if errors.Is(err, net.ErrClosed) || acceptBackoff.Wait(ctx, failures) != nil {
@@ -75,7 +75,7 @@ func (p *Port) accept(ctx context.Context, owner task.Owner) {
 	}
 }
 
-func (p *Port) handOver(ctx context.Context, conn *net.TCPConn) {
+func (p *Port) dispatch(ctx context.Context, conn *net.TCPConn) {
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	_ = conn.SetReadDeadline(time.Now().Add(silenceMax)) // a closed socket fails at its first read
 	who, err := identify(&peeker{TCPConn: conn})

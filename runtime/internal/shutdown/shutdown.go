@@ -23,8 +23,8 @@ const (
 type Node interface {
 	// RefuseChanges waits for the deployment under way, and interrupts it when ctx ends.
 	RefuseChanges(ctx context.Context)
-	// HandOver transfers the leadership that other nodes can take.
-	HandOver(ctx context.Context)
+	// TransferLeadership has other nodes lead what they can.
+	TransferLeadership(ctx context.Context)
 	// StopBackground ends the work that no client needs.
 	StopBackground()
 	// DrainAgents lets the sinks deliver until ctx ends, and store their state until grace does.
@@ -74,14 +74,14 @@ func Run(ctx context.Context, log *slog.Logger, node Node, tier Tier) {
 		tier.BeginDrain(at.tierTimeout)
 	}
 	Start(log, "finish the deployment", func() { node.RefuseChanges(until(optional, at.deployment)) }).Wait(serving)
-	handover := Start(log, "transfer leadership", func() { node.HandOver(waiting) })
+	transfer := Start(log, "transfer leadership", func() { node.TransferLeadership(waiting) })
 	background := Start(log, "stop links and scrubs", node.StopBackground)
 	agents := Start(log, "drain the agents", func() { node.DrainAgents(until(optional, at.sinks), serving) })
 	if tier != nil {
 		tier.UploadBacklog(until(optional, at.firstUpload))
 	}
 	agents.Wait(serving)
-	handover.Wait(serving)
+	transfer.Wait(serving)
 	background.Wait(serving)
 	if tier != nil {
 		tier.AwaitPeers(waiting)

@@ -48,19 +48,19 @@ func (f *fake) do(ctx context.Context, step string) {
 	}
 }
 
-func (f *fake) RefuseChanges(ctx context.Context)  { f.do(ctx, "deployment") }
-func (f *fake) HandOver(ctx context.Context)       { f.do(ctx, "handover") }
-func (f *fake) StopBackground()                    { f.do(f.test, "background") }
-func (f *fake) DrainAgents(ctx, _ context.Context) { f.do(ctx, "sinks") }
-func (f *fake) StopAgents(ctx context.Context)     { f.do(ctx, "sources") }
-func (f *fake) CloseClients(ctx context.Context)   { f.do(ctx, "clients") }
-func (f *fake) CloseServices(ctx context.Context)  { f.do(ctx, "services") }
-func (f *fake) AwaitRuns(ctx context.Context)      { f.do(ctx, "runs") }
-func (f *fake) BeginDrain(time.Duration)           {}
-func (f *fake) UploadBacklog(ctx context.Context)  { f.do(ctx, "backlog") }
-func (f *fake) AwaitPeers(ctx context.Context)     { f.do(ctx, "peers") }
-func (f *fake) Drain(ctx context.Context)          { f.do(ctx, "rest") }
-func (f *fake) Stop(ctx context.Context)           { f.do(ctx, "record") }
+func (f *fake) RefuseChanges(ctx context.Context)      { f.do(ctx, "deployment") }
+func (f *fake) TransferLeadership(ctx context.Context) { f.do(ctx, "leadership") }
+func (f *fake) StopBackground()                        { f.do(f.test, "background") }
+func (f *fake) DrainAgents(ctx, _ context.Context)     { f.do(ctx, "sinks") }
+func (f *fake) StopAgents(ctx context.Context)         { f.do(ctx, "sources") }
+func (f *fake) CloseClients(ctx context.Context)       { f.do(ctx, "clients") }
+func (f *fake) CloseServices(ctx context.Context)      { f.do(ctx, "services") }
+func (f *fake) AwaitRuns(ctx context.Context)          { f.do(ctx, "runs") }
+func (f *fake) BeginDrain(time.Duration)               {}
+func (f *fake) UploadBacklog(ctx context.Context)      { f.do(ctx, "backlog") }
+func (f *fake) AwaitPeers(ctx context.Context)         { f.do(ctx, "peers") }
+func (f *fake) Drain(ctx context.Context)              { f.do(ctx, "rest") }
+func (f *fake) Stop(ctx context.Context)               { f.do(ctx, "record") }
 
 // run returns how long the stop takes on a fake clock.
 func (f *fake) run(t *testing.T, tier Tier, limit func() (context.Context, context.CancelFunc)) (took time.Duration) {
@@ -82,7 +82,7 @@ func within(drain time.Duration) func() (context.Context, context.CancelFunc) {
 }
 
 var (
-	nodeSteps = []string{"deployment", "handover", "background", "sinks", "sources", "clients", "services"}
+	nodeSteps = []string{"deployment", "leadership", "background", "sinks", "sources", "clients", "services"}
 	tierSteps = []string{"backlog", "peers", "rest", "record"}
 	drains    = []time.Duration{0, 100 * time.Millisecond, 2 * time.Second, 5 * time.Second, 30 * time.Second, time.Hour}
 )
@@ -91,7 +91,7 @@ func TestStepsRunInOrderAlsoAfterAPanic(t *testing.T) {
 	f := &fake{panics: "sinks"}
 	f.run(t, f, within(time.Minute))
 	slices.Sort(f.order[1:5]) // these run side by side
-	want := []string{"deployment", "background", "backlog", "handover", "sinks", "peers", "backlog", "sources", "clients", "rest", "services", "record"}
+	want := []string{"deployment", "background", "backlog", "leadership", "sinks", "peers", "backlog", "sources", "clients", "rest", "services", "record"}
 	if !slices.Equal(f.order, want) {
 		t.Errorf("got %v, want %v", f.order, want)
 	}
@@ -109,7 +109,7 @@ func TestAllStepsShareOneDeadline(t *testing.T) {
 }
 
 func TestClientsAreServedWhileAStepWaits(t *testing.T) {
-	for _, step := range []string{"deployment", "handover", "background", "sinks", "backlog", "peers"} {
+	for _, step := range []string{"deployment", "leadership", "background", "sinks", "backlog", "peers"} {
 		for _, drain := range drains {
 			f := &fake{slow: []string{step}}
 			if outage := f.run(t, f, within(drain)) - f.began["sources"]; outage != 5*time.Millisecond {
@@ -160,7 +160,7 @@ func TestASlowSourceLeavesTimeForTheClientsAnswers(t *testing.T) {
 }
 
 func TestCancelingEndsTheWaitsButNotTheClosing(t *testing.T) {
-	f := &fake{slow: []string{"handover", "sinks", "peers", "rest"}}
+	f := &fake{slow: []string{"leadership", "sinks", "peers", "rest"}}
 	took := f.run(t, f, func() (context.Context, context.CancelFunc) {
 		ctx, cancel := context.WithCancel(context.Background())
 		time.AfterFunc(time.Hour, cancel)

@@ -23,7 +23,8 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/tier/watched"
 )
 
-// Service is a node's tiered storage. It holds the parts, and takes the node's and the operator's calls to them.
+// Service is a node's tiered storage. It passes the node's and the operator's calls to the guard, the
+// uploader, the backup's keeper and the restore driver.
 type Service struct {
 	Options
 	store    *watched.Store

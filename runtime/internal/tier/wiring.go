@@ -50,7 +50,7 @@ type Options struct {
 	UploadBytes int64
 	Disk        *persistence.Store
 	Tree        *supervise.Tree
-	// Broker is not called before the node has one. The jobs get only its parts.
+	// Broker is not called before the node has one. The jobs get only what they use of it.
 	Broker func() *broker.Broker
 	// Client connects to the node's own cluster.
 	Client func(...kgo.Opt) (*kgo.Client, error)
@@ -58,7 +58,7 @@ type Options struct {
 	Keys func() (*encryption.Keyring, error)
 }
 
-// New connects the parts, and returns a Service that does nothing before Start.
+// New builds what lasts as long as the node, and returns a Service that does nothing before Start.
 func New(o Options) *Service {
 	store := &watched.Store{Store: o.Store}
 	o.Store = store
@@ -92,7 +92,7 @@ func New(o Options) *Service {
 
 func (s *Service) client() (*kgo.Client, error) { return s.Client(kgo.ClientID("sluice-tier")) }
 
-// run connects the parts that last for one run of the actor, and repeats their passes.
+// run builds the jobs that last for one run of the actor, and repeats their passes.
 func (s *Service) run(run *supervise.Run) {
 	s.store.ReportTo(run)
 	u := upload.New(&upload.Env{

@@ -26,13 +26,13 @@ var (
 
 // checkInput finds the sources that had input before the change, and have none now.
 func (v *Verdict) checkInput(before, now Snapshot, plan topologies.Plan, elapsed time.Duration) {
-	had, has := sourcesByPart(before), sourcesByPart(now)
+	had, has := sourcesByPath(before), sourcesByPath(now)
 	for _, c := range plan.Changes {
 		was, ran := had[c.Before()]
 		if c.Category != kinds.Source || !ran {
 			continue
 		}
-		parts := successors(c, was.Kind, plan, has)
+		paths := successors(c, was.Kind, plan, has)
 		change := sourceChange{was: was, at: before.At, newInput: c.Action == topologies.Stop || edits(plan, c, decidesInput)}
 		for _, e := range plan.Edits {
 			if group, ok := strings.CutPrefix(e.Property, "filegroups."); ok && e.Part == c.Part() && e.Old != "" {
@@ -40,15 +40,15 @@ func (v *Verdict) checkInput(before, now Snapshot, plan topologies.Plan, elapsed
 			}
 		}
 		var lost string
-		for _, part := range parts {
-			if lost = change.lost(has[part]); lost == "" {
+		for _, path := range paths {
+			if lost = change.lost(has[path]); lost == "" {
 				break
 			}
 		}
 		if lost == "" {
 			continue
 		}
-		f := Finding{parts[0], lost + "; check its settings, " + ifIntended, agent.Backoff}
+		f := Finding{paths[0], lost + "; check its settings, " + ifIntended, agent.Backoff}
 		if elapsed < FirstEventTime {
 			f.Reason, f.State = "waiting for its first events", agent.Starting
 		}
@@ -65,7 +65,7 @@ func edits(plan topologies.Plan, c topologies.Change, such func(property string)
 }
 
 // successors are the sources that now run in the place of the one that c changes, unless only its tuning differs.
-func successors(c topologies.Change, kind string, plan topologies.Plan, has map[string]agent.SourceStatus) (parts []string) {
+func successors(c topologies.Change, kind string, plan topologies.Plan, has map[string]agent.SourceStatus) (paths []string) {
 	if c.Action != topologies.Stop {
 		_, runs := has[c.Part()]
 		if runs && edits(plan, c, func(property string) bool { return !tuning.MatchString(property) }) {
@@ -75,10 +75,10 @@ func successors(c topologies.Change, kind string, plan topologies.Plan, has map[
 	}
 	for _, other := range plan.Changes {
 		if s, runs := has[other.Part()]; runs && other.Action == topologies.Start && (s.Kind == kind || other.Agent == c.Agent && readsAtOnce(s)) {
-			parts = append(parts, other.Part())
+			paths = append(paths, other.Part())
 		}
 	}
-	return parts
+	return paths
 }
 
 // readsAtOnce is false for a source that waits for senders, which may be moved to it later.
@@ -123,7 +123,7 @@ func (c sourceChange) lostGroup(is agent.SourceStatus) string {
 	return ""
 }
 
-func sourcesByPart(s Snapshot) map[string]agent.SourceStatus {
+func sourcesByPath(s Snapshot) map[string]agent.SourceStatus {
 	sources := map[string]agent.SourceStatus{}
 	for _, a := range s.Agents {
 		for _, source := range a.Sources {
@@ -135,7 +135,7 @@ func sourcesByPart(s Snapshot) map[string]agent.SourceStatus {
 
 // Filtering is what the interceptors and the selector of one source have dropped.
 type Filtering struct {
-	Part   string
+	Path   string
 	Events int64
 	// Since is the source's latest start. The count may lack events from before.
 	Since time.Time
@@ -146,10 +146,10 @@ type Filtering struct {
 func (f Filtering) On(node string) string {
 	since := f.Since.Format(time.RFC3339)
 	if f.Events == 0 {
-		return fmt.Sprintf("any events that %s on %s filtered out before it started at %s; there were none since", f.Part, node, since)
+		return fmt.Sprintf("any events that %s on %s filtered out before it started at %s; there were none since", f.Path, node, since)
 	}
 	return fmt.Sprintf("%s on %s filtered out at least %s (%s) since %s; to read them again, see sluice source rewind",
-		f.Part, node, plural.Count(f.Events, "event"), strings.Join(f.Rules, ", "), since)
+		f.Path, node, plural.Count(f.Events, "event"), strings.Join(f.Rules, ", "), since)
 }
 
 // FilteredBefore returns the Filtering of the sources that plan replaces. s is from before it is applied.
@@ -163,14 +163,14 @@ func FilteredAfter(s Snapshot, plan topologies.Plan) []Filtering {
 	return slices.DeleteFunc(filtered(s, plan, topologies.Change.Part), func(f Filtering) bool { return f.Events == 0 })
 }
 
-func filtered(s Snapshot, plan topologies.Plan, partOf func(topologies.Change) string) (all []Filtering) {
-	sources := sourcesByPart(s)
+func filtered(s Snapshot, plan topologies.Plan, pathOf func(topologies.Change) string) (all []Filtering) {
+	sources := sourcesByPath(s)
 	for _, c := range plan.Changes {
-		source, runs := sources[partOf(c)]
+		source, runs := sources[pathOf(c)]
 		if !runs || c.Action == topologies.Keep {
 			continue
 		}
-		f := Filtering{Part: partOf(c), Since: source.Started}
+		f := Filtering{Path: pathOf(c), Since: source.Started}
 		for _, rule := range slices.Sorted(maps.Keys(source.Dropped)) {
 			if events := source.Dropped[rule]; events > 0 && !strings.HasPrefix(rule, "optional channel ") { // those are copies
 				f.Events += events

@@ -114,7 +114,7 @@ const oddShare = 0.05
 
 // checkRejections finds the changed sources whose interceptors reject events that they used to process.
 func (v *Verdict) checkRejections(before, now Snapshot, plan topologies.Plan, elapsed time.Duration) {
-	had, has := sourcesByPart(before), sourcesByPart(now)
+	had, has := sourcesByPath(before), sourcesByPath(now)
 	for _, c := range plan.Changes {
 		is, runs := has[c.Part()]
 		if !runs || c.Category != kinds.Source || !Begins(c) {

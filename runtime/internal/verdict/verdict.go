@@ -27,12 +27,12 @@ type Snapshot struct {
 
 // Finding is something about one agent or component.
 type Finding struct {
-	Part   string // as topologies.Change.Part, or agent/NAME
+	Path   string // as topologies.Change.Part, or agent/NAME
 	Reason string
 	State  agent.State
 }
 
-func (f Finding) String() string { return f.Part + ": " + f.Reason }
+func (f Finding) String() string { return f.Path + ": " + f.Reason }
 
 // Verdict is what can be said of a change so far. It works if the first four are empty.
 type Verdict struct {

@@ -31,20 +31,20 @@ const SizeMax = 512 << 10
 
 // capacityReport is everything that was found out.
 type capacityReport struct {
-	File     string         `json:"file"`
-	Cores    int            `json:"cores"`
-	Seconds  float64        `json:"secondsAStage"`
-	Asked    capacityAsked  `json:"asked"`
-	Stages   []capacityPart `json:"stages"`
-	Paths    []capacityPath `json:"paths"`
-	Limits   []limit        `json:"limits"`
-	Needs    []need         `json:"needs"`
-	Absent   []string       `json:"absent"` // what FILE does not have, or nobody could measure
-	baseline capacityPart   // of the neighbours alone
+	File     string          `json:"file"`
+	Cores    int             `json:"cores"`
+	Seconds  float64         `json:"secondsAStage"`
+	Asked    capacityAsked   `json:"asked"`
+	Stages   []measuredStage `json:"stages"`
+	Paths    []capacityPath  `json:"paths"`
+	Limits   []limit         `json:"limits"`
+	Needs    []need          `json:"needs"`
+	Absent   []string        `json:"absent"` // what FILE does not have, or nobody could measure
+	baseline measuredStage   // of the neighbours alone
 }
 
-// capacityPart is one stage as it was measured.
-type capacityPart struct {
+// measuredStage is one stage with its result.
+type measuredStage struct {
 	Path      string  `json:"path"`
 	Stage     string  `json:"stage"` // source, channel, sink, partition, broker, producer, consumer
 	Name      string  `json:"name"`
@@ -68,7 +68,7 @@ type capacityRun struct {
 
 // capacityJob measures one stage.
 type capacityJob struct {
-	part    capacityPart
+	stage   measuredStage
 	measure func(context.Context) (flow, error)
 }
 
@@ -83,7 +83,7 @@ func Run(cmd *cobra.Command, f *Flags, form string, t *topologies.Topology, file
 	}
 	r := &capacityRun{f: f, asked: askedOf(f, t), dir: dir}
 	report := &capacityReport{File: file, Cores: runtime.GOMAXPROCS(0), Seconds: f.Seconds, Asked: r.asked,
-		Stages: []capacityPart{}, Paths: []capacityPath{}, Needs: []need{}, Absent: []string{}}
+		Stages: []measuredStage{}, Paths: []capacityPath{}, Needs: []need{}, Absent: []string{}}
 	ways, absent := waysOf(t)
 	report.Absent = append(report.Absent, absent...)
 	if needsFeed(ways) {
@@ -122,15 +122,15 @@ func Run(cmd *cobra.Command, f *Flags, form string, t *topologies.Topology, file
 
 // measureAll runs one job after the other. One that cannot be measured says why;
 // only an interruption ends them all.
-func measureAll(ctx context.Context, w io.Writer, jobs []capacityJob) ([]capacityPart, error) {
+func measureAll(ctx context.Context, w io.Writer, jobs []capacityJob) ([]measuredStage, error) {
 	progress := cli.NewProgress(w, int64(len(jobs)))
 	defer progress.End()
-	var done []capacityPart
+	var done []measuredStage
 	for _, j := range jobs {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		p := j.part
+		p := j.stage
 		if p.Why == "" {
 			fl, err := j.measure(ctx)
 			if ctx.Err() != nil {

@@ -149,7 +149,7 @@ func (r *capacityRun) agentJobs(ways []way) []capacityJob {
 	if len(ways) == 0 {
 		return nil
 	}
-	jobs := []capacityJob{{capacityPart{Stage: "neighbours", Name: "-", Kind: "stress, memory, null"}, r.measure(func(string, string) (topologies.Agent, int64, error) {
+	jobs := []capacityJob{{measuredStage{Stage: "neighbours", Name: "-", Kind: "stress, memory, null"}, r.measure(func(string, string) (topologies.Agent, int64, error) {
 		s, n := r.stress(usualBatch, "c1")
 		return oneWay(s, memory("c1"), null(usualBatch, "c1")), n, nil
 	}, false)}}
@@ -162,7 +162,7 @@ func (r *capacityRun) agentJobs(ways []way) []capacityJob {
 func (r *capacityRun) wayJobs(w way) []capacityJob {
 	var jobs []capacityJob
 	add := func(stage string, c topologies.Component, build builder) {
-		p := capacityPart{Path: w.name, Stage: stage, Name: c.Name, Kind: c.Kind.Name}
+		p := measuredStage{Path: w.name, Stage: stage, Name: c.Name, Kind: c.Kind.Name}
 		if stage == "source" {
 			p.Why = notFed(c)
 		}
@@ -189,7 +189,7 @@ func (r *capacityRun) wayJobs(w way) []capacityJob {
 		})
 	}
 	if len(w.sources) > 0 && len(w.sinks) > 0 {
-		jobs = append(jobs, capacityJob{capacityPart{Path: w.name, Stage: "whole", Name: "-", Kind: "-"}, r.measure(func(dir, kafka string) (topologies.Agent, int64, error) {
+		jobs = append(jobs, capacityJob{measuredStage{Path: w.name, Stage: "whole", Name: "-", Kind: "-"}, r.measure(func(dir, kafka string) (topologies.Agent, int64, error) {
 			return r.whole(w, dir, kafka)
 		}, w.kafka())})
 	}

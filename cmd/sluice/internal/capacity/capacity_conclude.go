@@ -26,8 +26,8 @@ type article struct {
 }
 
 // conclude sorts what was measured and draws the conclusions.
-func (r *capacityReport) conclude(ways []way, k *kafkaCapacity, done []capacityPart) {
-	wholes := map[string]capacityPart{}
+func (r *capacityReport) conclude(ways []way, k *kafkaCapacity, done []measuredStage) {
+	wholes := map[string]measuredStage{}
 	for _, p := range done {
 		switch p.Stage {
 		case "neighbours":
@@ -50,7 +50,7 @@ func (r *capacityReport) conclude(ways []way, k *kafkaCapacity, done []capacityP
 }
 
 // of are the parts of a path that are one stage.
-func (r *capacityReport) of(path, stage string) (parts []capacityPart) {
+func (r *capacityReport) of(path, stage string) (parts []measuredStage) {
 	for _, p := range r.Stages {
 		if p.Path == path && p.Stage == stage {
 			parts = append(parts, p)
@@ -60,14 +60,14 @@ func (r *capacityReport) of(path, stage string) (parts []capacityPart) {
 }
 
 // one is the rate and the cost of the only part that is a stage.
-func (r *capacityReport) one(path, stage string) capacityPart {
+func (r *capacityReport) one(path, stage string) measuredStage {
 	if parts := r.of(path, stage); len(parts) == 1 {
 		return parts[0]
 	}
-	return capacityPart{}
+	return measuredStage{}
 }
 
-func (r *capacityReport) agentPath(w way, whole capacityPart) {
+func (r *capacityReport) agentPath(w way, whole measuredStage) {
 	var sources, costs []float64
 	sinks := map[string]float64{}
 	sourceCost, sinkCost := 0.0, 0.0
@@ -95,7 +95,7 @@ func (r *capacityReport) agentPath(w way, whole capacityPart) {
 	r.Paths = append(r.Paths, p)
 
 	rate := r.Asked.Rate
-	add := func(what string, parts []capacityPart) {
+	add := func(what string, parts []measuredStage) {
 		slowest := 0.0
 		for _, part := range parts {
 			if slowest == 0 || part.PerSecond < slowest {
@@ -119,7 +119,7 @@ func (r *capacityReport) agentPath(w way, whole capacityPart) {
 	r.Needs = append(r.Needs, needs(w.name, "nodes", rate, p.sure()))
 }
 
-func (r *capacityReport) topicsPath(k *kafkaCapacity, whole capacityPart) {
+func (r *capacityReport) topicsPath(k *kafkaCapacity, whole measuredStage) {
 	partition, broker := r.one(topicsPath, "partition"), r.one(topicsPath, "broker")
 	producer, consumer := r.one(topicsPath, "producer"), r.one(topicsPath, "consumer")
 	// Each client ran beside the broker, so their costs hold the broker's share.
@@ -145,7 +145,7 @@ func (r *capacityReport) topicsPath(k *kafkaCapacity, whole capacityPart) {
 
 // finish draws the conclusions that all paths have. feeder is the stage that
 // the article divides by.
-func (p *capacityPath) finish(whole capacityPart, feeder string) {
+func (p *capacityPath) finish(whole measuredStage, feeder string) {
 	slowest, ok := bottleneck(p.Pools)
 	p.Slowest, p.Headroom = slowest, []headroom{}
 	if whole.Why != "" {

@@ -44,7 +44,7 @@ const topicsPath = "topics"
 
 func (k *kafkaCapacity) jobs() []capacityJob {
 	job := func(stage, name, kind string, run func(context.Context) (flow, error)) capacityJob {
-		return capacityJob{capacityPart{Path: topicsPath, Stage: stage, Name: name, Kind: kind}, func(ctx context.Context) (flow, error) {
+		return capacityJob{measuredStage{Path: topicsPath, Stage: stage, Name: name, Kind: kind}, func(ctx context.Context) (flow, error) {
 			if err := k.start(ctx); err != nil {
 				return flow{}, err
 			}

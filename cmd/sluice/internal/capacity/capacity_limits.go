@@ -41,7 +41,7 @@ func (l limit) String() string {
 
 // limitJobs measure again, with relaxed settings, the stages of which one is not enough for
 // the asked rate. limits[i] is what jobs[i] tries.
-func (r *capacityRun) limitJobs(ways []way, done []capacityPart) (limits []limit, jobs []capacityJob) {
+func (r *capacityRun) limitJobs(ways []way, done []measuredStage) (limits []limit, jobs []capacityJob) {
 	for _, p := range done {
 		i := slices.IndexFunc(ways, func(w way) bool { return w.name == p.Path })
 		if i < 0 || needed(r.asked.Rate, p.PerSecond, calm) < 2 {
@@ -49,7 +49,7 @@ func (r *capacityRun) limitJobs(ways []way, done []capacityPart) (limits []limit
 		}
 		w, settings := relax(ways[i], p.Stage, p.Name)
 		for _, j := range r.wayJobs(w) {
-			if len(settings) > 0 && j.part.Stage == p.Stage && j.part.Name == p.Name {
+			if len(settings) > 0 && j.stage.Stage == p.Stage && j.stage.Name == p.Name {
 				limits, jobs = append(limits, limit{p.Path, p.Stage, p.Name, settings, p.PerSecond, 0}), append(jobs, j)
 			}
 		}
@@ -58,7 +58,7 @@ func (r *capacityRun) limitJobs(ways []way, done []capacityPart) (limits []limit
 }
 
 // confirmed keeps the limits without which a stage was clearly faster.
-func confirmed(limits []limit, again []capacityPart) []limit {
+func confirmed(limits []limit, again []measuredStage) []limit {
 	all := []limit{}
 	for i, l := range limits {
 		if l.Then = again[i].PerSecond; l.Then >= limitGain*l.Now {

@@ -113,7 +113,7 @@ a1.sinks.k1.channel = c1
 `
 	ways, _ := waysOf(topologyOf(t, "flume.conf", conf))
 	r := &capacityReport{Cores: 2, Asked: capacityAsked{Rate: 60_000}}
-	r.conclude(ways, nil, []capacityPart{
+	r.conclude(ways, nil, []measuredStage{
 		{Path: "a1.c1", Stage: "source", Name: "r1", PerSecond: 900_000},
 		{Path: "a1.c1", Stage: "channel", Name: "c1", PerSecond: 800_000},
 		{Path: "a1.c1", Stage: "sink", Name: "k1", PerSecond: 30_000},

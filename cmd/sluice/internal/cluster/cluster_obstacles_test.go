@@ -11,7 +11,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
-func TestDrainNamesWhatItCannotHandOver(t *testing.T) {
+func TestDrainNamesTheLeadershipThatItCannotTransfer(t *testing.T) {
 	topics := []admin.TopicStatus{
 		{Name: "one", Partitions: []admin.PartitionStatus{{Index: 0, Leader: 1, Replicas: 1}, {Index: 1, Leader: 2, Replicas: 1}, {Index: 2, Leader: 2, Replicas: 1}}},
 		{Name: "three", Partitions: []admin.PartitionStatus{{Index: 0, Leader: 2, Replicas: 3}}},

@@ -58,7 +58,7 @@ func ofKafkaSink() []difference {
 			sluice:   "writes it to `kafka.topic`",
 			restored: true,
 			remedy:   "set `allowTopicOverride = true`",
-			at:       setting(`kafka\.topic|topic`, "").and(fedByKafka).unless(setting("allowTopicOverride", "")),
+			at:       setting(`kafka\.topic|topic`, "").and(hasKafkaInput).unless(setting("allowTopicOverride", "")),
 		},
 	}
 }
@@ -76,7 +76,7 @@ func relays(c component) string {
 	return only(slices.ContainsFunc(c.agent.Channels, toKafka) || slices.ContainsFunc(c.agent.Sinks, onwards), "type")
 }
 
-func fedByKafka(c component) string {
+func hasKafkaInput(c component) string {
 	feeds := func(source topologies.Component) bool { return isKind(source, "kafka") && sharesChannel(source, c) }
 	return only(slices.ContainsFunc(c.agent.Sources, feeds), "type")
 }

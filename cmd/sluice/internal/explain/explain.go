@@ -67,11 +67,11 @@ const (
 
 // explained is what becomes of one property.
 type explained struct {
-	Pos     topologies.Pos `json:"pos"`
-	Part    string         `json:"part"` // "a1.sources.r1"
-	Name    string         `json:"name"`
-	Verdict string         `json:"verdict"`
-	Note    string         `json:"note,omitempty"`
+	Pos       topologies.Pos `json:"pos"`
+	Component string         `json:"part"` // "a1.sources.r1"
+	Name      string         `json:"name"`
+	Verdict   string         `json:"verdict"`
+	Note      string         `json:"note,omitempty"`
 }
 
 // explanation is what becomes of a file.
@@ -117,7 +117,7 @@ func explainFile(w io.Writer, form string, d deploy.Definition, java javaclass.S
 	var rows [][]string
 	for _, p := range e.Properties {
 		if p.Verdict != asIs {
-			rows = append(rows, []string{p.Pos.String(), p.Part + "." + p.Name, p.Verdict, p.Note})
+			rows = append(rows, []string{p.Pos.String(), p.Component + "." + p.Name, p.Verdict, p.Note})
 		}
 	}
 	if len(rows) > 0 {
@@ -173,7 +173,7 @@ func explainValues(at string, k *kinds.Kind, values map[string]topologies.Value)
 		if owner := slices.IndexFunc(parts, func(p topologies.Part) bool { return name != p.Name && strings.HasPrefix(name, p.Prefix) }); owner >= 0 {
 			continue
 		}
-		e := explained{Pos: v.Key, Part: at, Name: name, Verdict: unknown}
+		e := explained{Pos: v.Key, Component: at, Name: name, Verdict: unknown}
 		if p, ok := k.Property(name); ok {
 			e.Verdict, e.Note = verdictOf(p.Support), p.Note
 		} else if name == "type" || name == "channel" || name == "channels" {

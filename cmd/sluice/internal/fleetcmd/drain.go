@@ -107,10 +107,10 @@ func (d Drain) look(f admin.Fleet, undeployed bool) (left remainder) {
 		if was.State == connected {
 			left.stranded.add(h.Name, h.Stranded-was.Stranded)
 			left.lost.add(h.Name, h.Ledger.Unaccounted-max(was.Ledger.Unaccounted, 0))
-			if newProblem(was, h, stopreport.DeadLettersPart(d.topology)) != "" { // not those of a running agent
+			if newProblem(was, h, stopreport.DeadLettersPath(d.topology)) != "" { // not those of a running agent
 				left.dead.add(h.Name, h.Ledger.DeadLettered-was.Ledger.DeadLettered)
 			}
-			if reason := newProblem(was, h, stopreport.LostPart(d.topology)); reason != "" {
+			if reason := newProblem(was, h, stopreport.LostPath(d.topology)); reason != "" {
 				left.reported = fmt.Errorf("on %s %s", terminal.Escape(h.Name), terminal.Escape(reason))
 			}
 			left.lostInput.add(h.Name, h.AbandonedEvents-was.AbandonedEvents)

@@ -75,9 +75,9 @@ func (s Stops) Await() (lost error) {
 			text := terminal.Escape(fmt.Sprintf("on %s %s", status.Node, w.Reason))
 			switch {
 			case slices.Contains(s.before[node], w):
-			case w.Part == stopreport.LostPart(s.topology):
+			case w.Part == stopreport.LostPath(s.topology):
 				lost = errors.Join(lost, fmt.Errorf("the change is applied, but %s", text))
-			case w.Part == stopreport.DeadLettersPart(s.topology), w.Part == stopreport.UnpublishedPart(s.topology):
+			case w.Part == stopreport.DeadLettersPath(s.topology), w.Part == stopreport.UnpublishedPath(s.topology):
 				s.cmd.PrintErrln("warning:", text)
 			}
 		}

@@ -286,7 +286,7 @@ func (r *faultRun) missedAgents(steps []FaultStep) []string {
 func (r *faultRun) drain(ctx context.Context) (stuck string, err error) {
 	var failure error
 	state, drained, err := r.watch(ctx, r.test.Timeout, func(s *harness.State) (drained bool) {
-		if s.Empty() && s.Quiet >= settleShort {
+		if s.Empty() && s.Idle >= settleShort {
 			drained, failure = r.drained(ctx, s)
 		}
 		return drained || failure != nil
@@ -306,7 +306,7 @@ func (r *faultRun) drain(ctx context.Context) (stuck string, err error) {
 	switch {
 	case err != nil || r.history.Complete(observed):
 		return "", err
-	case state.Quiet < settleLong:
+	case state.Idle < settleLong:
 		return "events were still moving a moment ago", nil
 	case r.history.Route.Rereads && !r.history.ReadToTheEnd(observed):
 		return "the last events are still in the file or topic that the topology reads", nil
@@ -322,7 +322,7 @@ func (r *faultRun) drained(ctx context.Context, s *harness.State) (bool, error) 
 	}
 	complete := r.history.Complete(observed)
 	// What waits in a file or topic is in no counter, so there only the timeout can tell.
-	if !complete && (r.history.Route.Rereads || s.Quiet < settleLong) {
+	if !complete && (r.history.Route.Rereads || s.Idle < settleLong) {
 		return false, nil
 	}
 	unseen, err := r.Unseen(ctx, s, !complete)

@@ -204,7 +204,7 @@ func redact(t *report.Test) {
 const (
 	// settleShort is how long nothing must move once the counters and the stand-ins agree.
 	settleShort = 2 * harness.PollInterval
-	// settleLong is how long where only the quiet tells that nothing more will come.
+	// settleLong is how long nothing must move if no counter says that all has arrived.
 	settleLong = 2 * time.Second
 )
 
@@ -213,7 +213,7 @@ const (
 func settle(ctx context.Context, h *harness.Harness, timeout time.Duration, sent map[*standin.Source]int64, arrived func() bool) (*harness.State, bool, error) {
 	var failure error
 	state, done, err := h.Wait(ctx, timeout, func(s *harness.State) (settled bool) {
-		if s.Quiet < settleShort {
+		if s.Idle < settleShort {
 			return false
 		}
 		if settled, failure = h.Settled(ctx, s, sent); settled || failure != nil {
@@ -224,7 +224,7 @@ func settle(ctx context.Context, h *harness.Harness, timeout time.Duration, sent
 				return false
 			}
 		}
-		return s.Quiet >= settleLong && s.Empty() && arrived()
+		return s.Idle >= settleLong && s.Empty() && arrived()
 	})
 	return state, done, cmp.Or(err, failure)
 }

@@ -104,7 +104,7 @@ func (a *ageRun) run(ctx context.Context, from, to int) error {
 	}
 	table := fmt.Sprintf("| %d-byte batches in %d partitions | %d | %d | ratio |\n|---|--:|--:|--:|\n", tinyBatchBytes, c.Partitions, from, to)
 	for _, m := range ageMetrics {
-		table += fmt.Sprintf("| %s | %s | %s | %s |\n", m.title, figure(young[m.key]), figure(old[m.key]), figure(old[m.key]/young[m.key]))
+		table += fmt.Sprintf("| %s | %s | %s | %s |\n", m.title, formatNumber(young[m.key]), formatNumber(old[m.key]), formatNumber(old[m.key]/young[m.key]))
 	}
 	fmt.Print(table)
 	return os.WriteFile(filepath.Join(a.dir, summaryFile), []byte(table), 0o644)
@@ -155,7 +155,7 @@ func (a *ageRun) fillTo(ctx context.Context, batches int, v values) error {
 	v["fill_cpu"] = w.serverCPU() * 1e6 / added
 	v["written_share"] = w.diskWritten() / added / tinyBatchBytes
 	v["filled_anon"] = w.servers.Anonymous() / 1e6
-	a.progress("idle; bytes written ÷ produced %s", figure(v["written_share"]))
+	a.progress("idle; bytes written ÷ produced %s", formatNumber(v["written_share"]))
 	return nil
 }
 
@@ -184,7 +184,7 @@ func (a *ageRun) restart(ctx context.Context, kind string, v values) error {
 	v[kind+"_read"] = node.Read() / 1e6
 	v[kind+"_disk"] = node.DiskRead() / 1e6
 	v[kind+"_cpu"] = node.CPU() + node.ChildrenCPU()
-	a.progress("start (%s) read %s MB in %s CPU s", kind, figure(v[kind+"_read"]), figure(v[kind+"_cpu"]))
+	a.progress("start (%s) read %s MB in %s CPU s", kind, formatNumber(v[kind+"_read"]), formatNumber(v[kind+"_cpu"]))
 	return nil
 }
 

@@ -98,8 +98,8 @@ func (c *canvas) outcome(o outcome, axis, y float64) {
 	c.line(from, y, to, y, "range")
 	// The figure stands on the side that the bar leaves free.
 	if end >= axis {
-		c.text(max(min(axis, from, to), axis-2*perDoubling)-4, y, "", "end", figure(o.ratio.Median))
+		c.text(max(min(axis, from, to), axis-2*perDoubling)-4, y, "", "end", formatNumber(o.ratio.Median))
 	} else {
-		c.text(min(max(axis, from, to), axis+2*perDoubling)+4, y, "", "start", figure(o.ratio.Median))
+		c.text(min(max(axis, from, to), axis+2*perDoubling)+4, y, "", "start", formatNumber(o.ratio.Median))
 	}
 }

@@ -113,7 +113,7 @@ func table(s section, keys []string, pairs []pair) string {
 			case o.alone:
 				cells += " " + withRange(o.own) + " | | |"
 			default:
-				cells += fmt.Sprintf(" %s | %s | %s |", figure(o.own.Median), figure(o.peer.Median), o.ratioCell())
+				cells += fmt.Sprintf(" %s | %s | %s |", formatNumber(o.own.Median), formatNumber(o.peer.Median), o.ratioCell())
 			}
 		}
 		if strings.Trim(cells, " |") != "" {

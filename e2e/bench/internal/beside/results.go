@@ -98,13 +98,13 @@ func (v values) brief() string {
 	var parts []string
 	for _, key := range []string{"first_ack_ms", "per_s", "cpu_us", "wait_p50_ms", "produce_mbs", "produce_cpu", "consume_mbs", "consume_cpu", "written_share", "ack_p99_ms", "server_cores", "agent_mbs", "agent_cpu"} {
 		if x, ok := v[key]; ok {
-			parts = append(parts, metricOf(key).title+" "+figure(x))
+			parts = append(parts, metricOf(key).title+" "+formatNumber(x))
 		}
 	}
 	return strings.Join(parts, "; ")
 }
 
-func figure(v float64) string {
+func formatNumber(v float64) string {
 	decimals := 3
 	switch {
 	case v >= 100:
@@ -118,7 +118,7 @@ func figure(v float64) string {
 }
 
 func withRange(s measure.Spread) string {
-	return fmt.Sprintf("%s [%s-%s]", figure(s.Median), figure(s.Min), figure(s.Max))
+	return fmt.Sprintf("%s [%s-%s]", formatNumber(s.Median), formatNumber(s.Min), formatNumber(s.Max))
 }
 
 // results are the counted runs by row, server and round.

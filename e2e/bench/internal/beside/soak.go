@@ -218,7 +218,7 @@ func soakTable(minutes []values) string {
 	for _, m := range soakMetrics {
 		fmt.Fprintf(&b, "\n| %s |", m.title)
 		for _, v := range minutes {
-			fmt.Fprintf(&b, " %s |", figure(v[m.key]))
+			fmt.Fprintf(&b, " %s |", formatNumber(v[m.key]))
 		}
 	}
 	return b.String() + "\n"

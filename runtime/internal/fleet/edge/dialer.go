@@ -29,7 +29,7 @@ func newDialer(proxy string) dialer {
 	return dialer{proxy: proxy, environment: http.ProxyFromEnvironment}
 }
 
-// open returns a socket on which the node at address has greeted.
+// open returns a socket on which the node at address has sent its INFO line.
 func (d *dialer) open(ctx context.Context, address string) (dialed, error) {
 	switch d.proxy {
 	case NoProxy:

@@ -48,7 +48,7 @@ func proxyAnswering(t *testing.T, answer string) string {
 
 const established = "HTTP/1.0 200 Connection established\r\nProxy-agent: x\r\n\r\n"
 
-func greeting(t *testing.T, d *dialer, address string) string {
+func openAndRead(t *testing.T, d *dialer, address string) string {
 	socket, err := d.open(t.Context(), address)
 	if err != nil {
 		return err.Error()
@@ -74,7 +74,7 @@ func TestAProxysAnswerIsExplainedWithoutItsPassword(t *testing.T) {
 		"http://me:s3cret/@127.0.0.1:0":                      "special characters",
 		"socks5://me:s3cret@127.0.0.1:0":                     "want http://",
 	} {
-		got := greeting(t, &dialer{proxy: proxy}, silent)
+		got := openAndRead(t, &dialer{proxy: proxy}, silent)
 		if says(t, got, want); strings.Contains(got, "s3cret") {
 			t.Errorf("the password is shown: %s", got)
 		}
@@ -91,14 +91,14 @@ func TestTheEnvironmentsProxyIsUsedOnlyWhereADirectConnectionFails(t *testing.T)
 	proxy := &url.URL{Scheme: "http", User: url.UserPassword("me", "s3cret/"), Host: proxyAnswering(t, established+"proxied")}
 	environment := func(*http.Request) (*url.URL, error) { return proxy, nil }
 	d := &dialer{environment: environment}
-	says(t, greeting(t, d, node), "direct")
+	says(t, openAndRead(t, d, node), "direct")
 	blocked.Store(true)
-	says(t, greeting(t, d, node), "proxied")
-	says(t, greeting(t, &dialer{proxy: NoProxy, environment: environment}, node), "is this the --fleet port")
+	says(t, openAndRead(t, d, node), "proxied")
+	says(t, openAndRead(t, &dialer{proxy: NoProxy, environment: environment}, node), "is this the --fleet port")
 	blocked.Store(false)
-	says(t, greeting(t, d, node), "proxied")
+	says(t, openAndRead(t, d, node), "proxied")
 	proxy.User = nil
-	says(t, greeting(t, d, node), "direct")
+	says(t, openAndRead(t, d, node), "direct")
 	blocked.Store(true)
-	says(t, greeting(t, d, node), fmt.Sprintf("by HTTPS_PROXY: proxy %s answered 407", proxy.Host))
+	says(t, openAndRead(t, d, node), fmt.Sprintf("by HTTPS_PROXY: proxy %s answered 407", proxy.Host))
 }

@@ -41,9 +41,9 @@ func (t *trial) check(report *admin.HostTopology, is verdict.Snapshot, now time.
 	case len(v.AsBefore) > 0:
 		report.Unchecked = "it fails as before: " + v.AsBefore[0].String()
 	case len(v.Paused) > 0:
-		report.Unchecked = v.Paused[0].Part + " is paused, so the change cannot be checked; resume it, or deploy with --no-wait"
+		report.Unchecked = v.Paused[0].Path + " is paused, so the change cannot be checked; resume it, or deploy with --no-wait"
 	case len(v.Pending) > 0:
-		report.Starting = v.Pending[0].Part
+		report.Starting = v.Pending[0].Path
 	}
 }
 

@@ -74,11 +74,11 @@ func (c *copyBack) partitions(m mirror.Topic) (list []Partition, err error) {
 		return nil, lost
 	}
 	batchBytes, _ := strconv.Atoi(c.s.SourceConfig(m, "max.message.bytes")) // configs are checked when they are set
-	tombstones := session.TombstoneLife(c.s.LocalConfig(m, "delete.retention.ms"))
+	tombstones := session.TombstoneRetention(c.s.LocalConfig(m, "delete.retention.ms"))
 	compacted := c.s.Compacted(m) || m.WasCompacted || c.s.CompactedHere(m)
 	for _, id := range mirror.PartitionsOf(m) {
-		p := Partition{ID: id, BatchBytes: batchBytes, Compacted: compacted, TombstoneLife: tombstones}
-		p.Cut, p.Next = m.PromotedAt(id.Index)
+		p := Partition{ID: id, BatchBytes: batchBytes, Compacted: compacted, TombstoneRetention: tombstones}
+		p.PromotionEnd, p.Next = m.PromotedAt(id.Index)
 		if compacted {
 			p.LeaderEpoch = c.local.RouteOf(id).Epoch
 		}

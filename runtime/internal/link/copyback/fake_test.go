@@ -195,7 +195,7 @@ type fixture struct {
 // promoted returns a fixture whose logs both have records.
 func promoted(t *testing.T, records ...string) *fixture {
 	synctest.Wait() // panics outside a bubble, where the fakes would really sleep
-	f := &fixture{T: t, partition: Partition{ID: orders, Cut: int64(len(records)), BatchBytes: 1000}}
+	f := &fixture{T: t, partition: Partition{ID: orders, PromotionEnd: int64(len(records)), BatchBytes: 1000}}
 	f.options = Options{Local: &f.local, Source: &f.source, Store: &f.store}
 	f.options.ReserveKeys = func() (int, func()) { return 400, func() {} }
 	f.source.producers = map[int64]*producerState{}
@@ -227,7 +227,7 @@ func (f *fixture) drain() (*Copier, Progress) {
 func (f *fixture) wantCopy(want ...string) Progress {
 	f.Helper()
 	_, p := f.drain()
-	if got := f.source.from(f.partition.Cut, true); p.Err != nil || !slices.Equal(got, want) {
+	if got := f.source.from(f.partition.PromotionEnd, true); p.Err != nil || !slices.Equal(got, want) {
 		f.Fatalf("the source got %v with error %v, want %v", got, p.Err, want)
 	}
 	return p

@@ -48,8 +48,8 @@ func noteDifferences(f *finding.Findings, n *session.Node, m mirror.Topic, progr
 		p := progress(id)
 		records += p.Records + p.End - p.Local
 		if p.Shifted {
-			cut, _ := m.PromotedAt(id.Index)
-			shifted = append(shifted, fmt.Sprintf("partition %d from %d on", id.Index, cut))
+			end, _ := m.PromotedAt(id.Index)
+			shifted = append(shifted, fmt.Sprintf("partition %d from %d on", id.Index, end))
 		}
 		if p.Lost.Count > 0 && !trimsItself(m.Topic) {
 			f.Note("%s: %d of the offsets %d to %d were deleted here before they were copied back, so the source lacks their records", id, p.Lost.Count, p.Lost.From, p.Lost.To-1)

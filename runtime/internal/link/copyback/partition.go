@@ -19,15 +19,15 @@ var errMoved = errors.New("the source's log has changed during a write")
 // Partition describes one that is copied back.
 type Partition struct {
 	ID partition.ID
-	// Cut is where both logs ended at the promotion. After a failover the local one went on at Next.
-	Cut, Next int64
+	// PromotionEnd is where both logs ended at the promotion. After a failover the local one went on at Next.
+	PromotionEnd, Next int64
 	// BatchBytes is the source's max.message.bytes, as far as it is known.
 	BatchBytes int
 	Compacted  bool
 	// LeaderEpoch is the local one, if Compacted. A comparison of keys must read a single replica.
 	LeaderEpoch int32
-	// TombstoneLife is the local delete.retention.ms.
-	TombstoneLife time.Duration
+	// TombstoneRetention is the local delete.retention.ms.
+	TombstoneRetention time.Duration
 	// WatchOnly checks the source's log, and copies nothing.
 	WatchOnly bool
 }
@@ -146,7 +146,7 @@ func (p *partitionCopy) take(chunk Chunk, began time.Time, maySave bool) {
 		p.Lost.add(from.Local, chunk.Next, chunk.Next-from.Local)
 	}
 	// The config may have been lower a while ago, so it only vouches for a short time.
-	tombstonesKept := time.Since(p.caughtUp) < min(p.TombstoneLife, time.Minute)
+	tombstonesKept := time.Since(p.caughtUp) < min(p.TombstoneRetention, time.Minute)
 	if p.Compacted && !p.Suspect && (chunk.Deleted || chunk.Sparse && !tombstonesKept) {
 		p.Suspect, p.mustSave = true, true
 	}

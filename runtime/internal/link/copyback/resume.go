@@ -109,7 +109,7 @@ func (p *partitionCopy) resumeByRecords(ctx context.Context, sourceEnd int64, o 
 // restoredEnd returns the position's local offset, unless a restore has lost the records before that.
 // Then it returns where the remaining ones end: the source has the only copies of the others.
 func (p *partitionCopy) restoredEnd(ctx context.Context) (int64, error) {
-	first := max(p.Cut, p.Next)
+	first := max(p.PromotionEnd, p.Next)
 	return lastBatchEnd(ctx, p.scanLocal, first, min(p.position().Local, max(p.end, first)))
 }
 
@@ -137,8 +137,8 @@ func (p *partitionCopy) load(stored Stored) error {
 	p.contested = true
 	p.mustSave, p.wantsSave, p.moved = false, false, false
 	if stored.Value == nil {
-		p.Points = []point{{Local: p.Cut, Source: p.Cut}}
-		p.moveTo(point{Local: max(p.Cut, p.Next), Source: p.Cut})
+		p.Points = []point{{Local: p.PromotionEnd, Source: p.PromotionEnd}}
+		p.moveTo(point{Local: max(p.PromotionEnd, p.Next), Source: p.PromotionEnd})
 		return nil
 	}
 	if err := json.Unmarshal(stored.Value, &p.checkpoint); err != nil || len(p.Points) == 0 {

@@ -145,7 +145,7 @@ func (s *simulation) checkTranslation(c *Copier) {
 
 func (s *simulation) check() {
 	if !s.partition.Compacted {
-		s.wantCopy(s.local.from(s.partition.Cut, true)...)
+		s.wantCopy(s.local.from(s.partition.PromotionEnd, true)...)
 		return
 	}
 	s.deliver()

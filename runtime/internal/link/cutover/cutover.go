@@ -24,8 +24,8 @@ import (
 )
 
 const (
-	// QuietFor is how long no end offset and no committed offset may move before a cut-over.
-	QuietFor      = 2 * time.Second
+	// IdleFor is how long no end offset and no committed offset may move before a cut-over.
+	IdleFor       = 2 * time.Second
 	producerSlack = 100_000 // for ids that the source has assigned, and no copied batch has
 )
 
@@ -53,7 +53,7 @@ func Run(ctx context.Context, s *syncer.Turn, patterns []string, failover bool) 
 	if err != nil {
 		return r, err
 	}
-	if s.Link.State == linkapi.Rehearsing { // see handOverMirrors
+	if s.Link.State == linkapi.Rehearsing { // see transferMirrors
 		mirrors = slices.DeleteFunc(mirrors, func(m mirror.Topic) bool { return keptMirror(s.Session, m) != nil })
 	}
 	s.Progress("making the topics writable")
@@ -123,7 +123,7 @@ func Advance(ctx context.Context, s *syncer.Turn) error {
 		if err := beginGeneration(ctx, s.Session); err != nil {
 			return err
 		}
-		if err := handOverMirrors(ctx, s.Session); err != nil {
+		if err := transferMirrors(ctx, s.Session); err != nil {
 			return err
 		}
 		if err := stopMirrors(ctx, s, s.Mirrors(), s.Link.Failover); err != nil {

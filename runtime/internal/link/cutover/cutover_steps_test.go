@@ -74,7 +74,7 @@ func TestASealBehindTheEndOfTheCopyIsFoundAgain(t *testing.T) {
 	wantEqual(t, "seals", fitted[0].Seals, []record.Offset{5, -1})
 }
 
-func TestTheQuietTimeOfARecentAttemptCounts(t *testing.T) {
+func TestTheIdleTimeOfARecentAttemptCounts(t *testing.T) {
 	earlier := Look{activity{ends: cluster.Offsets{input: 5}, groups: groupAt(1)}, second(0), second(2)}
 	for name, c := range map[string]struct {
 		end, committed int64

@@ -251,7 +251,7 @@ func (p *promotion) copyRest(ctx context.Context) error {
 
 // copyLastPositions is needed since topics that hold positions are copied only as far as they are released.
 func copyLastPositions(ctx context.Context, p *promotion) error {
-	syncer.ReleaseQuiet(ctx, p.Pass, p.ends)
+	syncer.ReleaseIdle(ctx, p.Pass, p.ends)
 	p.AskCopy(ctx)
 	for _, m := range p.moving {
 		p.Fail(m.Topic, undrained(m, p.Copied.Reports, p.ends))

@@ -31,10 +31,10 @@ type Look struct {
 	since, at time.Time
 }
 
-// continuing returns l with the quiet time of an earlier look, if that is recent and saw the same offsets.
+// continuing returns l with the idle time of an earlier look, if that is recent and saw the same offsets.
 func (l Look) continuing(earlier Look) Look {
 	sameCommits := func(a, b *cluster.Group) bool { return maps.Equal(a.Commits, b.Commits) }
-	if maps.Equal(l.ends, earlier.ends) && maps.EqualFunc(l.groups, earlier.groups, sameCommits) && l.at.Sub(earlier.at) < 2*QuietFor {
+	if maps.Equal(l.ends, earlier.ends) && maps.EqualFunc(l.groups, earlier.groups, sameCommits) && l.at.Sub(earlier.at) < 2*IdleFor {
 		l.since = earlier.since
 	}
 	return l
@@ -53,16 +53,16 @@ func (p *promotion) lookAtSource(ctx context.Context) (Look, error) {
 	return Look{activity{ends, stable, groups}, now, now}, finding.AtSource("read offsets", cmp.Or(groupsErr, stableErr, endsErr))
 }
 
-// watchSource begins the time for which the source must be quiet, or continues that of the last attempt.
+// watchSource begins the time for which the source must be idle, or continues that of the last attempt.
 func watchSource(ctx context.Context, p *promotion) error {
 	first, err := p.lookAtSource(ctx)
 	p.before = first.continuing(*p.lastLook)
 	return err
 }
 
-// checkClients waits for the rest of QuietFor, and names each sign of a client at the source.
+// checkClients waits for the rest of IdleFor, and names each sign of a client at the source.
 func checkClients(ctx context.Context, p *promotion) error {
-	backoff.Sleep(ctx, QuietFor-time.Since(p.before.since))
+	backoff.Sleep(ctx, IdleFor-time.Since(p.before.since))
 	after, err := p.lookAtSource(ctx)
 	if err != nil {
 		return err

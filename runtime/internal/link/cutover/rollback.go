@@ -127,7 +127,7 @@ func (a *rollbackAttempt) refusal() error {
 	return fmt.Errorf("no topic is rolled back: %s", strings.Join(a.ProblemTexts(), ". "))
 }
 
-// watchClients watches the topics here for QuietFor, and names each sign of a client.
+// watchClients watches the topics here for IdleFor, and names each sign of a client.
 func (a *rollbackAttempt) watchClients(ctx context.Context) ([]string, error) {
 	if len(a.moving) == 0 {
 		return nil, nil
@@ -137,7 +137,7 @@ func (a *rollbackAttempt) watchClients(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	backoff.Sleep(ctx, QuietFor)
+	backoff.Sleep(ctx, IdleFor)
 	if !a.request.AllowActive && !a.request.DryRun {
 		ctx = kadm.RequireStable(ctx)
 	}

@@ -65,8 +65,8 @@ func parentLineage(source linkmeta.Source, l linkmeta.Link, mirrors []mirror.Top
 	return lineage.Founded(l.Cluster)
 }
 
-// handOverMirrors gives the topics that were mirrors at the source to their own links, which go on here.
-func handOverMirrors(ctx context.Context, s *session.Session) error {
+// transferMirrors gives the topics that were mirrors at the source to their own links, which go on here.
+func transferMirrors(ctx context.Context, s *session.Session) error {
 	var changes []controller.ObjectChange
 	for _, m := range s.Mirrors(linkapi.Mirroring) {
 		var theirs linkmeta.Mirror

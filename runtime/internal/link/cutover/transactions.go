@@ -28,7 +28,7 @@ const (
 	PlausibleProducerID = 1 << 60
 )
 
-// checkTransactions runs while the source is watched. If the topics stay quiet and their copy is
+// checkTransactions runs while the source is watched. If the topics stay idle and their copy is
 // whole, the outcomes that it reads are the last ones, and their records are here.
 func checkTransactions(ctx context.Context, p *promotion) error {
 	p.transactions = planTransactions(ctx, p.Session, p.moving, recordsHere(ctx, p.Session, p.moving))

@@ -34,11 +34,11 @@ func rulesOf(topic string) followRules {
 
 // batchAt has one record, which was written at the second of its offset.
 func batchAt(t *testing.T, offset record.Offset, value string) record.Batch {
-	slab := record.NewSlab(64)
-	defer slab.Release()
-	slab.SetTime(second(int64(offset)).UnixMilli())
-	slab.Append([]byte(value))
-	b, err := slab.Encode(nil, record.None)
+	events := record.NewSlab(64)
+	defer events.Release()
+	events.SetTime(second(int64(offset)).UnixMilli())
+	events.Append([]byte(value))
+	b, err := events.Encode(nil, record.None)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,9 +50,9 @@ func batchAt(t *testing.T, offset record.Offset, value string) record.Batch {
 func TestAFollowerGoesOnOnlyWhereTheSourceContinuesItsLog(t *testing.T) {
 	last, gap := batchAt(t, 9, "a"), record.Blank(5, 1<<24, 1)
 	for name, c := range map[string]struct {
-		theirs             record.Batch
-		compacted, doubted bool
-		want               string
+		theirs           record.Batch
+		compacted, stale bool
+		want             string
 	}{
 		"the same batch":                {last, false, true, ""},
 		"another batch":                 {batchAt(t, 9, "b"), false, false, "other records at offset 9"},
@@ -65,7 +65,7 @@ func TestAFollowerGoesOnOnlyWhereTheSourceContinuesItsLog(t *testing.T) {
 		rules.compacted = c.compacted
 		step, err := f.answered(second(1), rules, fetched{offset: 9, end: int64(c.theirs.LastOffset()) + 1, batches: []record.Batch{c.theirs}})
 		if step.explain {
-			err = f.checkMissing(mirror.Staleness{Records: c.doubted}, 1<<24)
+			err = f.checkMissing(mirror.Staleness{Records: c.stale}, 1<<24)
 		}
 		wantError(t, name, err, c.want)
 	}

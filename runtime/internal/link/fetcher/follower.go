@@ -84,7 +84,7 @@ func (f *follower) rules() followRules {
 	m := f.mirror()
 	return followRules{
 		link: f.of.link, mirror: m, index: f.ID().Index, limit: f.limit(), compacted: f.of.Compacted(m),
-		tombstones: session.TombstoneLife(f.of.SourceConfig(m, "delete.retention.ms")),
+		tombstones: session.TombstoneRetention(f.of.SourceConfig(m, "delete.retention.ms")),
 	}
 }
 

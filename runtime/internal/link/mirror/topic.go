@@ -106,8 +106,8 @@ func OffsetAt(list []int64, index int32) int64 {
 // shares no offsets with the source's.
 func (m Topic) Recreated(index int32) bool { return m.ShrunkTo > 0 && index >= m.ShrunkTo }
 
-// PromotedAt returns the Cut and Next of a copyback.Partition.
-func (m Topic) PromotedAt(index int32) (cut, next int64) {
+// PromotedAt returns the PromotionEnd and Next of a copyback.Partition.
+func (m Topic) PromotedAt(index int32) (end, next int64) {
 	if m.Recreated(index) {
 		return 0, 0
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/sluicehq/sluice/internal/tierstore"
 )
 
-func TestTieredBytesComeFromTheBestFigure(t *testing.T) {
+func TestTieredBytesComeFromTheBestEstimate(t *testing.T) {
 	p := tieredPartition{start: 100, localStart: 1100, end: 1100}
 	wantEqual(t, "with none", p.tieredBytes(0), -1)
 	p.end, p.localBytes = 1200, 5000

@@ -22,15 +22,15 @@ import (
 	"github.com/sluicehq/sluice/topologies/configs"
 )
 
-// BrokerParts are the parts of a broker that links use.
-type BrokerParts struct {
+// BrokerServices are what links use of a broker.
+type BrokerServices struct {
 	Catalog *broker.Catalog
 	Leaders *broker.Leaders
 }
 
 // Node is this node as all work on links sees it. It is safe for concurrent use.
 type Node struct {
-	Broker  func() BrokerParts
+	Broker  func() BrokerServices
 	Clients *localclient.Factory
 	Peers   *peerhttp.Network
 	Log     *slog.Logger
@@ -112,8 +112,8 @@ func (n *Node) LocalConfig(m mirror.Topic, name string) string {
 	return n.View().Values(topic, config, catalog.Node(), catalog.Settings().Configs)[0].Text
 }
 
-// TombstoneLife reads a value of delete.retention.ms as compaction does.
-func TombstoneLife(config string) time.Duration {
+// TombstoneRetention reads a value of delete.retention.ms as compaction does.
+func TombstoneRetention(config string) time.Duration {
 	ms, _ := strconv.ParseInt(config, 10, 64) // it was checked
 	return period.Tombstones.Of(time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond)
 }

@@ -143,14 +143,14 @@ func askPrimary(ctx context.Context, to kmsg.Requestor) (a primaryAnswer) {
 	return a
 }
 
-// checkUnwritten watches topics in c for cutover.QuietFor, and names those that producers write to.
+// checkUnwritten watches topics in c for cutover.IdleFor, and names those that producers write to.
 func checkUnwritten(ctx context.Context, c *cluster.Cluster, where string, topics []mirror.Topic) error {
 	ids := mirror.PartitionsOf(topics...)
 	before, err := c.ListAll(ctx, cluster.HighWatermark, ids)
 	if err != nil || len(ids) == 0 {
 		return err
 	}
-	backoff.Sleep(ctx, cutover.QuietFor)
+	backoff.Sleep(ctx, cutover.IdleFor)
 	after, err := c.ListAll(ctx, cluster.HighWatermark, ids)
 	for id, end := range after {
 		if end != before[id] {

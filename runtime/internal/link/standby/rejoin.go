@@ -70,8 +70,8 @@ type forkedTopic struct {
 	// suspect says that the source may have missed deletions before it took over.
 	suspect bool
 	// retention is negative if records do not expire.
-	retention time.Duration
-	cuts      map[int32][]linkapi.Cut // of earlier failbacks
+	retention   time.Duration
+	truncations map[int32][]linkapi.Truncation // of earlier failbacks
 }
 
 // hasOwn reports whether there may be records that only this cluster has.
@@ -82,8 +82,8 @@ func (t forkedTopic) hasOwn() bool {
 // rejoin is what to do with a topic, after its own records are saved.
 type rejoin struct {
 	// recopy is why it must be deleted and copied again; "" if the copy goes on from its end.
-	recopy string
-	cuts   map[int32][]linkapi.Cut
+	recopy      string
+	truncations map[int32][]linkapi.Truncation
 }
 
 func (t forkedTopic) plan(now time.Time) rejoin {
@@ -94,19 +94,19 @@ func (t forkedTopic) plan(now time.Time) rejoin {
 	if t.suspect {
 		why = cmp.Or(why, "the source may have missed deletions before it took over")
 	}
-	cuts := map[int32][]linkapi.Cut{}
+	truncations := map[int32][]linkapi.Truncation{}
 	for n, f := range t.partitions {
 		if obstacle := t.obstacle(f, now); obstacle != "" {
 			why = cmp.Or(why, fmt.Sprintf("partition %d %s", n, obstacle))
 		}
-		if list := f.cutsAfter(t.cuts[int32(n)]); len(list) > 0 {
-			cuts[int32(n)] = list
+		if list := f.truncationsAfter(t.truncations[int32(n)]); len(list) > 0 {
+			truncations[int32(n)] = list
 		}
 	}
 	if why != "" {
 		return rejoin{recopy: why}
 	}
-	return rejoin{cuts: cuts}
+	return rejoin{truncations: truncations}
 }
 
 // obstacle says why a partition cannot become equal to the source's by a truncation, or "".
@@ -125,18 +125,18 @@ func (t forkedTopic) obstacle(f fork, now time.Time) string {
 	return ""
 }
 
-// cutsAfter returns the partition's truncations: those of earlier that still matter, and a new one.
-func (f fork) cutsAfter(earlier []linkapi.Cut) (cuts []linkapi.Cut) {
+// truncationsAfter returns those of earlier that still matter, and a new one.
+func (f fork) truncationsAfter(earlier []linkapi.Truncation) (truncations []linkapi.Truncation) {
 	for _, c := range earlier {
 		c.To = min(c.To, f.branch)
 		if c.To > max(c.From, f.start) {
-			cuts = append(cuts, c)
+			truncations = append(truncations, c)
 		}
 	}
 	if f.wentFurther() {
-		cuts = append(cuts, linkapi.Cut{From: f.branch, To: f.end, Epoch: f.epoch, Open: f.open})
+		truncations = append(truncations, linkapi.Truncation{From: f.branch, To: f.end, Epoch: f.epoch, Open: f.open})
 	}
-	return cuts
+	return truncations
 }
 
 // probeFunc returns a log's first record or marker in [from, end), or nil.

@@ -11,17 +11,17 @@ import (
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 )
 
-func TestAFailbackCopiesAgainOnlyWhatACutCannotMakeEqual(t *testing.T) {
+func TestAFailbackCopiesAgainOnlyWhatTruncationCannotMakeEqual(t *testing.T) {
 	now := time.Unix(1e9, 0)
-	cut := linkapi.Cut{From: 100, To: 120, Epoch: 3}
-	earlier := []linkapi.Cut{{From: 10, To: 20}, {From: 50, To: 60}}
+	truncation := linkapi.Truncation{From: 100, To: 120, Epoch: 3}
+	earlier := []linkapi.Truncation{{From: 10, To: 20}, {From: 50, To: 60}}
 	for name, c := range map[string]struct {
-		change func(*forkedTopic, *fork)
-		cuts   []linkapi.Cut
-		recopy string
+		change      func(*forkedTopic, *fork)
+		truncations []linkapi.Truncation
+		recopy      string
 	}{
-		"went further":      {change: func(*forkedTopic, *fork) {}, cuts: []linkapi.Cut{cut}},
-		"fills the gap":     {change: func(_ *forkedTopic, f *fork) { f.resume = 120 }, cuts: []linkapi.Cut{cut}},
+		"went further":      {change: func(*forkedTopic, *fork) {}, truncations: []linkapi.Truncation{truncation}},
+		"fills the gap":     {change: func(_ *forkedTopic, f *fork) { f.resume = 120 }, truncations: []linkapi.Truncation{truncation}},
 		"old snapshot":      {change: func(_ *forkedTopic, f *fork) { f.end = 40 }},
 		"no lag and no gap": {change: func(_ *forkedTopic, f *fork) { f.end, f.resume = 100, 100 }},
 		"lag and no gap":    {change: func(_ *forkedTopic, f *fork) { f.resume = 100 }, recopy: "uses too"},
@@ -31,19 +31,19 @@ func TestAFailbackCopiesAgainOnlyWhatACutCannotMakeEqual(t *testing.T) {
 		"missed deletions":  {change: func(t *forkedTopic, f *fork) { t.suspect, f.end = true, 100 }, recopy: "missed"},
 		"scaled down":       {change: func(t *forkedTopic, _ *fork) { t.sourcePartitions = 0 }, recopy: "fewer"},
 		"trimmed":           {change: func(_ *forkedTopic, f *fork) { f.start, f.lastDeleted = 30, now }, recopy: "deleted"},
-		"expired, and cut before": {
+		"expired, and truncated before": {
 			change: func(t *forkedTopic, f *fork) {
 				f.start, f.lastDeleted = 30, now.Add(-2*time.Hour)
-				t.cuts = map[int32][]linkapi.Cut{0: earlier}
+				t.truncations = map[int32][]linkapi.Truncation{0: earlier}
 			},
-			cuts: []linkapi.Cut{earlier[1], cut},
+			truncations: []linkapi.Truncation{earlier[1], truncation},
 		},
 	} {
 		topic := forkedTopic{partitions: []fork{{end: 120, epoch: 3, stable: 100, branch: 100, resume: 1 << 24}}, sourcePartitions: 1, retention: time.Hour}
 		c.change(&topic, &topic.partitions[0])
 		got := topic.plan(now)
-		if !reflect.DeepEqual(got.cuts[0], c.cuts) || !strings.Contains(got.recopy, c.recopy) || c.recopy == "" && got.recopy != "" {
-			t.Errorf("%s: got %+v, want cuts %v and recopy %q", name, got, c.cuts, c.recopy)
+		if !reflect.DeepEqual(got.truncations[0], c.truncations) || !strings.Contains(got.recopy, c.recopy) || c.recopy == "" && got.recopy != "" {
+			t.Errorf("%s: got %+v, want truncations %v and recopy %q", name, got, c.truncations, c.recopy)
 		}
 	}
 }

@@ -56,7 +56,7 @@ func Reverse(ctx context.Context, s *syncer.Turn, q linkapi.LinkRequest) (r link
 		}
 	}
 	f := &failback{s: s, force: q.Force}
-	for _, step := range []func(context.Context) error{f.scan, f.checkUnused, f.begin, f.yieldItems, f.rejoinTopics, f.dropOwnOffsets, f.finish} {
+	for _, step := range []func(context.Context) error{f.scan, f.checkUnused, f.begin, f.releaseItems, f.rejoinTopics, f.dropOwnOffsets, f.finish} {
 		if err := step(ctx); err != nil {
 			return r, err
 		}
@@ -100,8 +100,8 @@ func (f *failback) checkUnused(ctx context.Context) error {
 	return nil
 }
 
-func (f *failback) handover() handover {
-	return handover{export: f.s.Export, cluster: f.s.View().ClusterID, superseded: f.superseded}
+func (f *failback) precedence() precedence {
+	return precedence{export: f.s.Export, cluster: f.s.View().ClusterID, superseded: f.superseded}
 }
 
 func (f *failback) findTaken(topics map[string]cluster.Topic) {
@@ -115,7 +115,7 @@ func (f *failback) findTaken(topics map[string]cluster.Topic) {
 		writable := ours.State == "" || ours.State == linkapi.Promoted || ours.State == linkapi.Frozen && ours.Link == s.Link.Name
 		switch {
 		case !wanted(t.Name) || t.Internal || !writable && ours.State != linkapi.Frozen:
-		case f.handover().takes(ours, atSource):
+		case f.precedence().takes(ours, atSource):
 			f.taken = append(f.taken, mirror.Topic{Mirror: ours, Partitions: len(t.Partitions)})
 		case !writable: // another link's rollback has frozen it
 		case atSource:
@@ -196,8 +196,8 @@ func (f *failback) follow(ctx context.Context, m mirror.Topic, t forkedTopic, pl
 	earlier := m.Earlier
 	m = syncer.NewMirror(s.Session, m.Topic, m.ID, m.Partitions)
 	m.Earlier = earlier
-	m.Cuts = plan.cuts
-	m.Created = f.handover().currentAt(m.Topic, t)
+	m.Truncations = plan.truncations
+	m.Created = f.precedence().currentAt(m.Topic, t)
 	for _, p := range t.partitions {
 		m.Starts = append(m.Starts, p.sourceStart)
 		if p.start > p.sourceStart {

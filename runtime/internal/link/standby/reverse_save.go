@@ -44,7 +44,7 @@ func (f *failback) saveOwn(ctx context.Context, m mirror.Topic, t forkedTopic) e
 			return err
 		}
 		err = f.eachOwn(ctx, id, t.partitions[n], saved, func(r *kgo.Record) error {
-			if err := f.createCutTopic(ctx, name, m.Partitions); err != nil {
+			if err := f.createSaveTopic(ctx, name, m.Partitions); err != nil {
 				return err
 			}
 			r.Headers = append(slices.Clip(r.Headers), kgo.RecordHeader{Key: offsetHeader, Value: strconv.AppendInt(nil, r.Offset, 10)})
@@ -88,8 +88,8 @@ func (f *failback) eachOwn(ctx context.Context, id partition.ID, p fork, from in
 	return local.Err
 }
 
-// createCutTopic does nothing if the topic exists.
-func (f *failback) createCutTopic(ctx context.Context, name string, partitions int) error {
+// createSaveTopic does nothing if the topic exists.
+func (f *failback) createSaveTopic(ctx context.Context, name string, partitions int) error {
 	if _, exists := f.s.View().Topic(name); exists {
 		return nil
 	}
@@ -106,20 +106,20 @@ func (f *failback) createCutTopic(ctx context.Context, name string, partitions i
 const offsetHeader = "sluice.offset"
 
 // savedUpTo returns the offset at which an interrupted saveOwn goes on.
-func savedUpTo(ctx context.Context, local cluster.Side, cut partition.ID) (int64, error) {
-	if _, exists := local.Known[cut.Topic]; !exists {
+func savedUpTo(ctx context.Context, local cluster.Side, to partition.ID) (int64, error) {
+	if _, exists := local.Known[to.Topic]; !exists {
 		return 0, nil
 	}
-	ends, err := local.ListAll(ctx, cluster.HighWatermark, []partition.ID{cut})
-	if err != nil || ends[cut] == 0 {
+	ends, err := local.ListAll(ctx, cluster.HighWatermark, []partition.ID{to})
+	if err != nil || ends[to] == 0 {
 		return 0, err
 	}
-	in := local.Read(cut, ends[cut]-1, ends[cut], cluster.ReadUncommitted)
+	in := local.Read(to, ends[to]-1, ends[to], cluster.ReadUncommitted)
 	if r := in.Next(ctx); r != nil && len(r.Headers) > 0 && r.Headers[len(r.Headers)-1].Key == offsetHeader {
 		last, err := strconv.ParseInt(string(r.Headers[len(r.Headers)-1].Value), 10, 64)
 		return last + 1, err
 	}
-	return 0, cmp.Or(in.Err, fmt.Errorf("topic %s holds other records; delete it", cut.Topic))
+	return 0, cmp.Or(in.Err, fmt.Errorf("topic %s holds other records; delete it", to.Topic))
 }
 
 const (

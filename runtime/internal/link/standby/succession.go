@@ -19,7 +19,7 @@ const (
 	possibleWait = 2 * time.Second
 )
 
-// supersedes reports whether a primary with the lineage ours must yield to theirs.
+// supersedes reports whether a primary with the lineage ours must stop for theirs.
 func supersedes(theirs, ours lineage.Lineage) bool {
 	return ownership.Claim{Lineage: theirs}.Supersedes(ownership.Claim{Lineage: ours})
 }

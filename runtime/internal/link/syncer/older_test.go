@@ -13,7 +13,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/link/mirror"
 )
 
-func TestASourceIsDoubtedByItsLineageAndProgress(t *testing.T) {
+func TestASourceIsStaleByItsLineageAndProgress(t *testing.T) {
 	first := lineage.Founded("east")
 	current := first.Begin("a", lineage.Restore, second(1), second(2), 0)
 	restored := func(from lineage.Lineage, branch int64) lineage.Lineage {
@@ -45,7 +45,7 @@ func groupAt(offset int64) map[string]*cluster.Group {
 	return map[string]*cluster.Group{"job": {Name: "job", Commits: map[partition.ID]cluster.Commit{input: {Offset: offset}}}}
 }
 
-func TestADoubtedSourceIsFollowedIfTheStandbyLosesNothing(t *testing.T) {
+func TestAStaleSourceIsFollowedIfTheStandbyLosesNothing(t *testing.T) {
 	var ahead surplus
 	ahead.addMetadata(TopicPlan{Create: []mirror.Topic{mirrorNamed("new")}}, map[string]linkmeta.Item{"transactional-id t": {}})
 	ahead.addGroups(groupAt(5), groupAt(6), nil)

@@ -331,8 +331,8 @@ func AcceptSource(ctx context.Context, s *Turn) error {
 	return p.follow(ctx)
 }
 
-// ReleaseQuiet copies the positions and trims of topics that rest at ends, even if the link's others lag.
-func ReleaseQuiet(ctx context.Context, p *Pass, ends cluster.Offsets) {
+// ReleaseIdle copies the positions and trims of topics that rest at ends, even if the link's others lag.
+func ReleaseIdle(ctx context.Context, p *Pass, ends cluster.Offsets) {
 	var c Checkpoint
 	c.Starts, c.Positions, c.Ends = maps.Clone(p.next.Starts), cluster.Offsets{}, cluster.Offsets{}
 	c.Starts.KeepThoseOf(ends)

@@ -186,9 +186,9 @@ func (t topic) readHere(ctx context.Context, from position) (page, error) {
 		return page{}, errNoLeader
 	}
 	created := is.Partitions[0].Created
-	if cuts := ref.Config().Cuts; cuts != nil {
-		for _, cut := range (*cuts)[0] { // the reader may have applied the records that it hides
-			created += cut.To
+	if truncations := ref.Config().Cuts; truncations != nil {
+		for _, truncation := range (*truncations)[0] { // the reader may have applied the records that it hides
+			created += truncation.To
 		}
 	}
 	if from.TopicID != ref.TopicID() || from.Offset > p.End || from.Created != 0 && from.Created != created {

@@ -226,9 +226,9 @@ func fenceFor(verdict ownership.Verdict, in tierstore.IncarnationID) lineage.Fen
 	switch verdict.Action {
 	case ownership.CatchUp:
 		return Fence(lineage.Restoring, "the disks may be an old copy, and the cluster is catching up with the tier; sluice restore --from-tier shows the result")
-	case ownership.YieldToWriter:
+	case ownership.StopForWriter:
 		return CloneFence(in)
-	case ownership.YieldToCopy:
+	case ownership.StopForCopy:
 		return Fence(lineage.Superseded, "another copy of this cluster has replaced it, and has the directory %s in the tier. "+
 			"If that copy is gone, continue from it with sluice restore --from-tier; if it was a drill, see docs/operate/recover.md#a-fenced-cluster", verdict.Copy.Dir)
 	}

@@ -66,7 +66,7 @@ func (pl *plan) findFirstOffsets(context.Context) error {
 		} else if at, found := slices.BinarySearchFunc(pl.source.Items, inventory.Item{Kind: inventory.RemovedEnds, Name: t.Name}, inventory.Compare); found {
 			_ = json.Unmarshal(pl.source.Items[at].Value, &ends) // restoreItems reports a malformed one
 		}
-		for _, p := range t.parts {
+		for _, p := range t.partitions {
 			if int(p.Index) < len(ends) {
 				p.first = ends[p.Index]
 			}
@@ -140,7 +140,7 @@ func (g gaps) next(p *partitionPlan) record.Offset {
 }
 
 func (pl *plan) planUnlisted(t *topicPlan, earlier earlierRestores, now time.Time) {
-	for _, p := range t.parts {
+	for _, p := range t.partitions {
 		if p.standing == leaderless {
 			addf(&pl.report.Notes, "%s-%d has no leader, so it gets no offset gap, and may give out offsets again", t.Name, p.Index)
 		} else if !p.local.Refilling { // that ends with a gap

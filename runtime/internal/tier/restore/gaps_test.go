@@ -47,7 +47,7 @@ func TestWhereARestoredPartitionContinues(t *testing.T) {
 
 func TestAGapFollowsTheLeadingOneThatTheStoreLacks(t *testing.T) {
 	p := &partitionPlan{}
-	r := plan{topics: []*topicPlan{{TopicSpec: controller.TopicSpec{Name: "t"}, parts: []*partitionPlan{p}}}}
+	r := plan{topics: []*topicPlan{{TopicSpec: controller.TopicSpec{Name: "t"}, partitions: []*partitionPlan{p}}}}
 	r.source.Written, r.source.Items = noon, []inventory.Item{{Kind: inventory.RemovedEnds, Name: "t", Value: []byte("[1000000]")}}
 	want(t, "the error", r.findFirstOffsets(t.Context()), nil)
 	want(t, "the next offset", int64(r.gaps(r.topics[0], p, earlierRestores{}, noon).next(p)), 1_000_000+lineage.Gap{}.Offsets(1))
@@ -86,7 +86,7 @@ func TestATopicThatOnlyASnapshotHasGetsAGapForItsAge(t *testing.T) {
 	var r plan
 	r.Generation, r.source.Written = "new", noon
 	p := &partitionPlan{standing: ahead, local: peer.Compared{Last: tierstore.BatchID{End: 20}, End: 20, Peak: 7, StoredAt: noon.Add(-time.Hour).UnixMilli()}}
-	r.planUnlisted(&topicPlan{action: keep, unlisted: true, parts: []*partitionPlan{p, {standing: leaderless}}}, earlierRestores{}, noon)
+	r.planUnlisted(&topicPlan{action: keep, unlisted: true, partitions: []*partitionPlan{p, {standing: leaderless}}}, earlierRestores{}, noon)
 	want(t, "the refill", p.refill, &peer.Refill{Epoch: int32(lineage.TermGap(time.Hour)), Next: record.Offset(20 + lineage.Gap{Unseen: time.Hour}.Offsets(7))})
 	want(t, "notes on partitions without a leader", len(r.report.Notes), 1)
 }

@@ -126,8 +126,8 @@ func (pl *plan) groups() (groups []coordinated.Group) {
 	for _, g := range pl.source.Groups {
 		restored := coordinated.Group{Name: g.Name, Share: g.Share}
 		for _, o := range g.Offsets {
-			if t := topics[o.Topic]; t != nil && int(o.Partition) < len(t.parts) {
-				if job := t.parts[o.Partition].refill; job != nil {
+			if t := topics[o.Topic]; t != nil && int(o.Partition) < len(t.partitions) {
+				if job := t.partitions[o.Partition].refill; job != nil {
 					o.Offset = min(o.Offset, int64(job.Next))
 				}
 				restored.Offsets = append(restored.Offsets, o)
@@ -143,7 +143,7 @@ func (pl *plan) groups() (groups []coordinated.Group) {
 // lacksResults reports whether the cluster lacks records from before the source's point.
 func (pl *plan) lacksResults() bool {
 	return slices.ContainsFunc(pl.topics, func(t *topicPlan) bool {
-		return slices.ContainsFunc(t.parts, func(p *partitionPlan) bool { return p.row.Problem != "" || !t.stored && p.row.NotUploaded > 0 })
+		return slices.ContainsFunc(t.partitions, func(p *partitionPlan) bool { return p.row.Problem != "" || !t.stored && p.row.NotUploaded > 0 })
 	})
 }
 
@@ -196,6 +196,6 @@ func commit(ctx context.Context, client *kgo.Client, g coordinated.Group, overwr
 func (pl *plan) endedAtPoint() bool {
 	differs := func(p *partitionPlan) bool { return !p.endKnown || p.reached > p.point.End || !isWhole(p.row) }
 	return pl.Whole && pl.source.stops != nil && len(pl.report.Lost) == 0 && !slices.ContainsFunc(pl.topics, func(t *topicPlan) bool {
-		return t.deleted == nil && slices.ContainsFunc(t.parts, differs)
+		return t.deleted == nil && slices.ContainsFunc(t.partitions, differs)
 	})
 }

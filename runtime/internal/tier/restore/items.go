@@ -59,7 +59,7 @@ func (r *itemRestorer) raiseGrowthFloors(ctx context.Context) error {
 	v := r.cluster.View()
 	for _, t := range r.plan.topics {
 		var widest int64
-		for _, p := range t.parts {
+		for _, p := range t.partitions {
 			if p.refill != nil { // otherwise its gap is that of a backup file, and counted
 				widest = max(widest, p.row.Gap)
 			}

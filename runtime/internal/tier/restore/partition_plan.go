@@ -116,21 +116,21 @@ type topicPlan struct {
 	// shrunk says that the source has removed partitions which the cluster still has.
 	shrunk bool
 	// laxer has the cluster's retentionConfigs that keep more than the source's.
-	laxer  map[string]string
-	action topicAction
-	parts  []*partitionPlan
+	laxer      map[string]string
+	action     topicAction
+	partitions []*partitionPlan
 }
 
-func (t *topicPlan) addParts(is standing) {
+func (t *topicPlan) addPartitions(is standing) {
 	for index := range t.Partitions {
-		t.parts = append(t.parts, &partitionPlan{Place: peer.Place{Topic: t.ID, Index: index}, standing: is, row: tierapi.RestoredPartition{Topic: t.Name, Partition: index}})
+		t.partitions = append(t.partitions, &partitionPlan{Place: peer.Place{Topic: t.ID, Index: index}, standing: is, row: tierapi.RestoredPartition{Topic: t.Name, Partition: index}})
 	}
 }
 
 // reconcile decides on a topic that both sides have. It returns why neither copy has everything, or "".
 func (t *topicPlan) reconcile() (conflict string) {
 	var needsAll, hasMore *partitionPlan
-	for _, p := range t.parts {
+	for _, p := range t.partitions {
 		switch {
 		case p.standing == diverged:
 			needsAll, hasMore = p, p
@@ -141,7 +141,7 @@ func (t *topicPlan) reconcile() (conflict string) {
 		}
 	}
 	t.action = keep
-	damaged := slices.IndexFunc(t.parts, func(p *partitionPlan) bool { return p.row.Problem != "" })
+	damaged := slices.IndexFunc(t.partitions, func(p *partitionPlan) bool { return p.row.Problem != "" })
 	switch {
 	case t.shrunk && hasMore == nil && damaged < 0:
 		t.action = replace
@@ -152,7 +152,7 @@ func (t *topicPlan) reconcile() (conflict string) {
 		return fmt.Sprintf("only the tier has the records of %s-%d up to offset %d, and only this cluster those of %[1]s-%[4]d up to offset %d",
 			t.Name, needsAll.Index, needsAll.newest().End-1, hasMore.Index, hasMore.local.Last.End-1)
 	case damaged >= 0:
-		return fmt.Sprintf("the tier has newer records of %s, but is damaged: %s", t.Name, t.parts[damaged].row.Problem)
+		return fmt.Sprintf("the tier has newer records of %s, but is damaged: %s", t.Name, t.partitions[damaged].row.Problem)
 	default:
 		t.action = replace
 	}

@@ -94,7 +94,7 @@ func (pl *plan) names(t controller.TopicSpec) bool {
 
 func (pl *plan) partitions() (all []*partitionPlan) {
 	for _, t := range pl.topics {
-		all = append(all, t.parts...)
+		all = append(all, t.partitions...)
 	}
 	return all
 }

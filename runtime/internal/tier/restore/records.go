@@ -32,13 +32,13 @@ func (r *recordRestorer) protectTrimmed(ctx context.Context) error {
 		if _, exists := r.plan.before.TopicByID(t.ID); exists && r.plan.Retention[t.ID] != nil { // the source's default may be the lower one
 			err = r.topics.setConfigs(ctx, t.Name, r.plan.Retention[t.ID], false)
 		}
-		if err == nil && slices.ContainsFunc(t.parts, t.stages) {
+		if err == nil && slices.ContainsFunc(t.partitions, t.stages) {
 			err = r.topics.mark(ctx, t.ID, false)
 		}
 		if err != nil {
 			return fmt.Errorf("topic %s: %w", t.Name, err)
 		}
-		for _, p := range t.parts {
+		for _, p := range t.partitions {
 			if t.stages(p) { // beyond trimmed.End, there may be markers
 				job := peer.Refill{Place: p.Place, Stage: true, Start: p.trimmed.First, End: min(p.start(), p.local.End)}
 				uploads = append(uploads, &partitionPlan{Place: p.Place, row: p.row, refill: &job})
@@ -53,9 +53,9 @@ func (r *recordRestorer) refillTopics(ctx context.Context) error {
 }
 
 // runRefills asks the leaders until each has done its refill.
-func (r *recordRestorer) runRefills(ctx context.Context, step string, parts []*partitionPlan) error {
+func (r *recordRestorer) runRefills(ctx context.Context, step string, partitions []*partitionPlan) error {
 	waiting, ends := map[peer.Place]*partitionPlan{}, map[peer.Place]record.Offset{}
-	for _, p := range parts {
+	for _, p := range partitions {
 		if p.refill != nil {
 			waiting[p.Place] = p
 		}

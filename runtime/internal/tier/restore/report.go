@@ -23,12 +23,12 @@ func (pl *plan) summarize() {
 	report.Partitions, report.Empty, report.Existing = []tierapi.RestoredPartition{}, nil, nil
 	for _, t := range pl.topics {
 		switch {
-		case t.action == keep && !slices.ContainsFunc(t.parts, (*partitionPlan).lacks):
+		case t.action == keep && !slices.ContainsFunc(t.partitions, (*partitionPlan).lacks):
 			report.Existing = append(report.Existing, t.Name)
 		case !t.stored:
 			report.Empty = append(report.Empty, t.Name)
 		}
-		for _, p := range t.parts {
+		for _, p := range t.partitions {
 			if t.stored || !isWhole(p.row) {
 				report.Partitions = append(report.Partitions, p.row)
 			}
@@ -90,7 +90,7 @@ func (pl *plan) unused() (list []string) {
 		list = slices.Clone(pl.source.Unused)
 	}
 	for _, t := range pl.topics {
-		if t.stored && (t.action == leave || slices.ContainsFunc(t.parts, func(p *partitionPlan) bool { return p.row.Problem != "" })) {
+		if t.stored && (t.action == leave || slices.ContainsFunc(t.partitions, func(p *partitionPlan) bool { return p.row.Problem != "" })) {
 			list = append(list, metadata.RecordsOf(t.Name, pl.source.In))
 		}
 	}
@@ -103,7 +103,7 @@ const unknownEnd = "topic %s may lack what was written after its last upload: to
 func (pl *plan) reportUnknownEnd(t *topicPlan) {
 	switch {
 	case pl.Whole || t.deleted == nil || endsKnown(*t.deleted):
-	case slices.ContainsFunc(t.parts, func(p *partitionPlan) bool { return p.newest().Found() }):
+	case slices.ContainsFunc(t.partitions, func(p *partitionPlan) bool { return p.newest().Found() }):
 		addf(&pl.report.Lost, unknownEnd, t.Name)
 	default:
 		addf(&pl.report.Lost, "topic %s is back without records: it was empty, or deleted before its first upload", t.Name)

@@ -78,7 +78,7 @@ func TestATopicIsReplacedOnlyIfTheStoreHasAllOfIt(t *testing.T) {
 			if inTier {
 				p.tier, p.backup = p.backup, p.tier
 			}
-			topic.parts = append(topic.parts, p)
+			topic.partitions = append(topic.partitions, p)
 		}
 		conflict := topic.reconcile()
 		return []any{topic.action, conflict != ""}
@@ -89,7 +89,7 @@ func TestATopicIsReplacedOnlyIfTheStoreHasAllOfIt(t *testing.T) {
 	want(t, "both", reconcile(false, "", ahead, behind), []any{keep, true})
 	want(t, "diverged", reconcile(true, "", diverged), []any{keep, true})
 	want(t, "not compared", reconcile(false, "", behind, leaderless), []any{keep, true})
-	shrunk := topicPlan{shrunk: true, parts: []*partitionPlan{{standing: equal}}}
+	shrunk := topicPlan{shrunk: true, partitions: []*partitionPlan{{standing: equal}}}
 	shrunk.reconcile()
 	want(t, "shrunk since", shrunk.action, replace)
 	want(t, "a damaged store", reconcile(false, "missing", behind), []any{keep, true})
@@ -171,18 +171,18 @@ func TestPositionsThatBeganAfterThePointAreLeftOut(t *testing.T) {
 	want(t, "deleted before the point", restored(noon, &controller.DeletedTopic{}, false), all)
 }
 
-func TestAReportHasTheDoubtsOfLiveAndDeletedTopics(t *testing.T) {
+func TestAReportHasThePossibleLossesOfLiveAndDeletedTopics(t *testing.T) {
 	live, deleted := &topicPlan{}, &topicPlan{deleted: &controller.DeletedTopic{TopicSpec: controller.TopicSpec{Partitions: 1}}}
-	doubts := func(o order, topics ...*topicPlan) [2]bool {
+	losses := func(o order, topics ...*topicPlan) [2]bool {
 		r := plan{order: o, topics: topics}
 		text := strings.Join(r.unknown(true), "\n")
 		return [2]bool{strings.Contains(text, "where it ended"), strings.Contains(text, "may lack its newest records")}
 	}
 	chosen := order{TierRestore: tierapi.TierRestore{Topics: []string{"a"}}}
-	want(t, "a deleted topic", doubts(chosen, deleted), [2]bool{true, false})
-	want(t, "a live one", doubts(chosen, live), [2]bool{false, true})
-	want(t, "both", doubts(chosen, live, deleted), [2]bool{true, true})
-	want(t, "a catch-up", doubts(order{Whole: true}, deleted), [2]bool{true, true})
+	want(t, "a deleted topic", losses(chosen, deleted), [2]bool{true, false})
+	want(t, "a live one", losses(chosen, live), [2]bool{false, true})
+	want(t, "both", losses(chosen, live, deleted), [2]bool{true, true})
+	want(t, "a catch-up", losses(order{Whole: true}, deleted), [2]bool{true, true})
 }
 
 func TestACatchUpKeepsTheGroupsOfAnUndeletedTopic(t *testing.T) {

@@ -232,7 +232,7 @@ func (r *restorer) skipInUnlisted(ctx context.Context) error {
 			continue
 		}
 		t := &topicPlan{TopicSpec: here.Spec(), action: keep, unlisted: true}
-		t.addParts(leaderless)
+		t.addPartitions(leaderless)
 		unlisted.topics = append(unlisted.topics, t)
 		if err := r.topics.mark(ctx, t.ID, false); err != nil {
 			return err

@@ -73,7 +73,7 @@ func (sv *scanner) scan(ctx context.Context) error {
 	}
 	for _, t := range sv.plan.topics {
 		sv.plan.reportUnknownEnd(t)
-		for _, p := range t.parts {
+		for _, p := range t.partitions {
 			t.plan(p, sv.plan.gaps(t, p, earlier, now), sv.plan.Newer, exact)
 			p.describeTrim(&sv.plan.report)
 			if sv.plan.KeepOffsets && t.stored && p.row.NotUploaded > 0 && sv.plan.before.Order == nil {
@@ -122,7 +122,7 @@ func (sv *scanner) chooseTopics() error {
 // meet decides on a topic by what the cluster has under its name. One that is kept is compared later.
 func (sv *scanner) meet(ctx context.Context, t *topicPlan) error {
 	t.mirror = sv.plan.Whole && sv.plan.isMirror(t.ID)
-	t.addParts(absent)
+	t.addPartitions(absent)
 	here, exists := sv.cluster.View().Topic(t.Name) // clients may have created it while the store was watched
 	role := inventory.RoleOf(t.Name)
 	recovered, idTaken := sv.cluster.View().TopicByID(t.ID)
@@ -132,20 +132,20 @@ func (sv *scanner) meet(ctx context.Context, t *topicPlan) error {
 			return tierapi.Refusal("a repair has kept records of topic %s as %s. Delete that topic to get the tier's, or keep it with sluice restore --from-tier --accept-loss", t.Name, recovered.Name)
 		}
 		t.action = leave
-		t.parts[0].row.Problem = "this cluster has a part of it as " + recovered.Name
+		t.partitions[0].row.Problem = "this cluster has a part of it as " + recovered.Name
 	case exists && here.ID == t.ID && !markerOf(sv.plan.before, t.ID).Created:
 		t.action = keep
 		t.shrunk = sv.plan.Newer && t.stored && int(t.Partitions) < len(here.Partitions)
-		for _, p := range t.parts[:min(len(t.parts), len(here.Partitions))] {
+		for _, p := range t.partitions[:min(len(t.partitions), len(here.Partitions))] {
 			p.standing = leaderless
 		}
 	case role == inventory.Schemas && !t.stored: // an empty one would make sinks reject every restored id
 		t.action = leave
-		t.parts[0].row.Problem = "the tier holds schemas only with --tier-backup, so records with their ids cannot be decoded; mirror this topic from a standby or a restored backup before anything is registered"
+		t.partitions[0].row.Problem = "the tier holds schemas only with --tier-backup, so records with their ids cannot be decoded; mirror this topic from a standby or a restored backup before anything is registered"
 	case !exists || here.ID == t.ID:
 		t.action = create
 	case sv.plan.Same && !sv.plan.Newer, !t.stored:
-		t.action, t.parts = keep, nil
+		t.action, t.partitions = keep, nil
 	case sv.plan.Same && sv.plan.sourceDeleted(here):
 		t.action = replace
 	case !mayHaveRecords(ctx, sv.ends, here):
@@ -155,7 +155,7 @@ func (sv *scanner) meet(ctx context.Context, t *topicPlan) error {
 		sv.plan.noteDropped(here)
 	case sv.plan.AcceptLoss:
 		t.action = leave
-		t.parts[0].row.Problem = "this cluster has another topic of that name"
+		t.partitions[0].row.Problem = "this cluster has another topic of that name"
 	default:
 		return topicExists(t.Name)
 	}
@@ -236,10 +236,10 @@ func (sv *scanner) reconcileTopics(ctx context.Context) error {
 			continue
 		}
 		conflict := t.reconcile()
-		if sv.plan.Rehearse && inventory.RoleOf(t.Name) == inventory.Schemas && len(t.parts) > 0 && t.parts[0].standing == diverged {
+		if sv.plan.Rehearse && inventory.RoleOf(t.Name) == inventory.Schemas && len(t.partitions) > 0 && t.partitions[0].standing == diverged {
 			t.action, conflict = replace, "" // a rehearsal takes writes, and its registry has noted the restore
 		}
-		if sv.plan.Rehearse && slices.ContainsFunc(t.parts, t.stages) {
+		if sv.plan.Rehearse && slices.ContainsFunc(t.partitions, t.stages) {
 			t.action = keep
 			addf(&sv.plan.report.Notes, "topic %s does not catch up: it has records that the source had deleted, and only a real restore joins them with newer ones", t.Name)
 		}
@@ -287,7 +287,7 @@ func (sv *scanner) findLowered(context.Context) error {
 		}
 		source := retentionConfigs(sv.plan.source.Defaults, t.Configs)
 		if t.laxer = laxer(retentionConfigs(sv.cluster.Inherited(sv.plan.before), here.Configs), source); len(t.laxer) > 0 {
-			for _, p := range t.parts {
+			for _, p := range t.partitions {
 				p.lowered = source
 			}
 		}
@@ -301,7 +301,7 @@ func (sv *scanner) findTrims(ctx context.Context) error {
 		if !sv.plan.keepsRecords(t.TopicSpec) {
 			continue
 		}
-		for _, p := range t.parts {
+		for _, p := range t.partitions {
 			if p.standing == absent && sv.plan.before.Order != nil { // an earlier attempt may have deleted the log
 				staged, err := findStaged(ctx, sv.tier, sv.cluster.View(), p.Place, t.Name)
 				if err != nil {

@@ -191,7 +191,7 @@ func (pl *plan) checkStops(context.Context) error {
 		addf(&pl.report.Lost, "the source's last catalog is missing or damaged, so topics, settings and group offsets are as of %s; if the tier is a copy, copy it again", tierapi.Timestamp(s.Written))
 	}
 	for _, t := range live {
-		for _, p := range t.parts {
+		for _, p := range t.partitions {
 			if s.unproven == nil {
 				s.unproven = s.contradiction(t, p, pl.Same)
 			}
@@ -202,7 +202,7 @@ func (pl *plan) checkStops(context.Context) error {
 	}
 	s.stops = nil
 	for _, t := range live {
-		for _, p := range t.parts {
+		for _, p := range t.partitions {
 			compared := p.reached
 			s.describe(t, p)
 			p.reached, p.saved = max(p.reached, compared), partition.SavedState{}

@@ -62,7 +62,7 @@ func (r *topicRestorer) prepareTopics(ctx context.Context) error {
 	for _, t := range r.plan.topics {
 		var err error
 		switch here, exists := r.cluster.View().TopicByID(t.ID); {
-		case t.action == leave || len(t.parts) == 0:
+		case t.action == leave || len(t.partitions) == 0:
 		case !exists:
 			if err = r.mark(ctx, t.ID, true); err == nil {
 				err = r.createInPlace(ctx, t)
@@ -72,12 +72,12 @@ func (r *topicRestorer) prepareTopics(ctx context.Context) error {
 		}
 		// One topic that this cluster's settings forbid must not cost all others.
 		if refused, ok := errors.AsType[*controller.Refusal](err); ok && !errors.Is(err, kerr.TopicAlreadyExists) && !errors.Is(err, kerr.InvalidReplicationFactor) {
-			t.action, t.parts = leave, nil
+			t.action, t.partitions = leave, nil
 			addf(&r.plan.report.Lost, "topic %s is not restored: %s", t.Name, refused.Why)
 		} else if err != nil {
 			return fmt.Errorf("topic %s: %w", t.Name, err)
 		}
-		r.progress.done.Add(int64(len(t.parts)))
+		r.progress.done.Add(int64(len(t.partitions)))
 	}
 	return nil
 }
@@ -137,7 +137,7 @@ func (r *topicRestorer) setConfigs(ctx context.Context, topic string, values map
 }
 
 func (r *topicRestorer) updateTopic(ctx context.Context, t *topicPlan, here *controller.Topic) error {
-	if slices.ContainsFunc(t.parts, func(p *partitionPlan) bool { return p.refill != nil }) {
+	if slices.ContainsFunc(t.partitions, func(p *partitionPlan) bool { return p.refill != nil }) {
 		if err := r.mark(ctx, t.ID, false); err != nil {
 			return err
 		}

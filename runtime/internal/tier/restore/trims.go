@@ -88,7 +88,7 @@ func (p *partitionPlan) findTrim() {
 func (p *partitionPlan) isTrimmed() bool { return p.trimmed.End > 0 }
 
 func (pl *plan) keepRetention(t *topicPlan) {
-	if len(t.laxer) > 0 && slices.ContainsFunc(t.parts, func(p *partitionPlan) bool { return p.isTrimmed() || p.local.WouldExpire }) {
+	if len(t.laxer) > 0 && slices.ContainsFunc(t.partitions, func(p *partitionPlan) bool { return p.isTrimmed() || p.local.WouldExpire }) {
 		all := map[controller.TopicID]map[string]string{t.ID: t.laxer}
 		maps.Copy(all, pl.Retention) // which a view may share
 		pl.Retention = all

@@ -1,4 +1,4 @@
-// Package retry is how the parts of the tier repeat what has failed, and how long they wait.
+// Package retry is how the tier's jobs repeat what has failed, and how long they wait.
 package retry
 
 import (

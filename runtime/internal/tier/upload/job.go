@@ -16,7 +16,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/tier/retry"
 )
 
-// job is the tiering of one partition for one leader epoch. Its lanes run at the same time.
+// job is the tiering of one partition for one leader epoch. Its workers run at the same time.
 //
 // Locks are taken in this order: maintenance, writing or backingUp, mu. Only mu is never held during a request.
 type job struct {
@@ -29,7 +29,7 @@ type job struct {
 	// firstEnd is the end of the log when the job began.
 	firstEnd record.Offset
 	began    time.Time
-	running  [laneCount]atomic.Bool
+	running  [workerCount]atomic.Bool
 
 	uploads, upkeep, sweeps, merges, backups retry.Step
 	demanded                                 atomic.Pointer[peer.Demand] // never nil
@@ -48,7 +48,7 @@ type job struct {
 	checked    bool
 	// lastOpened is the only backup that may be changed. backingUp guards it.
 	lastOpened *tierstore.Backup
-	// unrefilled is what restore.Leader.RefillLost could not read. It belongs to the upload lane.
+	// unrefilled is what restore.Leader.RefillLost could not read. It belongs to the upload worker.
 	unrefilled string
 
 	mu           sync.Mutex // guards the rest

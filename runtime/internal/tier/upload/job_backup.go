@@ -134,7 +134,7 @@ func (j *job) refreshBackupRange(backup *tierstore.Backup) {
 func (j *job) openBackup(b backupRange) error {
 	j.backingUp.Lock()
 	defer j.backingUp.Unlock()
-	if j.backedUp(j.env.Cluster.View()).open() { // by the other lane
+	if j.backedUp(j.env.Cluster.View()).open() { // by the other worker
 		return nil
 	}
 	if j.lastOpened != nil {

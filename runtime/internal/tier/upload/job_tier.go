@@ -55,7 +55,7 @@ func (j *job) try(r *retry.Step, step func() error) {
 	if errors.Is(err, tierstore.ErrForked) {
 		j.writing.Lock()
 		defer j.writing.Unlock()
-		if err = nil; j.log.Head() == head { // else another lane may have caught up
+		if err = nil; j.log.Head() == head { // else another worker may have caught up
 			err = j.catchUp()
 		}
 	}

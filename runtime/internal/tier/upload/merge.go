@@ -50,7 +50,7 @@ func (s *mergeSchedule) finished(was tierChanges, damaged bool, now time.Time) {
 	}
 }
 
-// merge chooses the step of the merge lane. A trim goes first, or expired objects would be merged.
+// merge chooses the step of the merge worker. A trim goes first, or expired objects would be merged.
 func (s *schedule) merge(is situation, now time.Time) action {
 	if is.ready() && is.mayMerge && !is.switchedOff && s.merges.due(is.changes, now) && !is.tier.trim {
 		return mergeTier

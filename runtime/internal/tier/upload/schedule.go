@@ -161,7 +161,7 @@ func (t *timers) swept(began time.Time, found tierstore.Findings) {
 	}
 }
 
-// schedule decides what a job does next. It has a method for each lane.
+// schedule decides what a job does next. It has a method for each worker.
 type schedule struct {
 	tier, backup timers
 	merges       mergeSchedule

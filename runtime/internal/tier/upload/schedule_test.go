@@ -117,7 +117,7 @@ func TestANewLeaderUploadsOverdueRecordsBesideItsOtherWork(t *testing.T) {
 	is.orphans.owned, is.backupUnopened, is.tier.trim = 1, true, true
 	is.tier.records, is.tier.since = true, noon.Add(-is.wait)
 	var steps []action
-	for _, l := range newLanes() {
+	for _, l := range newWorkers() {
 		steps = append(steps, l.next(&s, is, noon))
 	}
 	want(t, "steps", steps, []action{uploadTier, openBackup, trimTier, sweepTier, noAction})

@@ -59,7 +59,7 @@ type Env struct {
 type jobEnv struct {
 	*Env
 	run      *supervise.Run
-	lanes    [laneCount]lane
+	workers  [workerCount]worker
 	memory   *semaphore.Weighted
 	halted   atomic.Bool // the node stops, and uploads the rest by itself
 	diskFull atomic.Bool
@@ -83,7 +83,7 @@ type Uploader struct {
 
 // New returns an Uploader for one run of the tier's actor.
 func New(e *Env, run *supervise.Run) *Uploader {
-	shared := &jobEnv{Env: e, run: run, lanes: newLanes(), memory: semaphore.NewWeighted(e.UploadBytes)}
+	shared := &jobEnv{Env: e, run: run, workers: newWorkers(), memory: semaphore.NewWeighted(e.UploadBytes)}
 	u := &Uploader{jobEnv: shared, Wake: make(chan struct{}, 1), jobs: map[partition.Ref]*job{}}
 	u.deletions.Work = run.Work("uploading deleted topics")
 	u.flushes.Work = run.Work("deleting unused objects")

@@ -90,7 +90,7 @@ func TestS3DeletesInBatchesOrElseSingly(t *testing.T) {
 	}
 }
 
-func TestASilentStoreIsGivenUpAndASlowOneIsNot(t *testing.T) {
+func TestASilentStoreTimesOutAndASlowOneDoesNot(t *testing.T) {
 	const timeout, deadline = 3 * time.Second, time.Minute
 	request := func(s *Silence, sending, takes time.Duration) {
 		defer s.begin(sending)(nil)

@@ -25,7 +25,7 @@ const (
 	directAfter = 5 * time.Second
 )
 
-// Lanes is a set of the transport's lanes: bit n is lane n.
+// Lanes is a set of the ordered streams between two nodes: bit n is transport.Lane n.
 type Lanes uint8
 
 // The lanes.

@@ -24,9 +24,9 @@ const (
 // State is what the nodes said at one moment. Counters start again with a node.
 type State struct {
 	Nodes []admin.Status // of those that answered
-	// Quiet is for how long Wait has seen all nodes answer with the same counters. Time in which
+	// Idle is for how long Wait has seen all nodes answer with the same counters. Time in which
 	// they were slow to answer does not count, so a busy machine does not look idle.
-	Quiet time.Duration
+	Idle time.Duration
 
 	missing []string // nodes that did not answer, and agents that run nowhere
 }
@@ -238,7 +238,7 @@ func (h *Harness) Wait(ctx context.Context, timeout time.Duration, done func(*St
 			return nil, false, err
 		}
 		if before != nil && s.Up() && s.progress() == before.progress() {
-			s.Quiet = before.Quiet + PollInterval
+			s.Idle = before.Idle + PollInterval
 		}
 		if ok := done(s); ok || time.Now().After(deadline) {
 			return s, ok, ctx.Err()

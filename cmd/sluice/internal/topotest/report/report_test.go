@@ -179,7 +179,7 @@ func TestTimelinesOfAnySizeAreDrawn(t *testing.T) {
 }
 
 func TestALongActorPathKeepsItsEnd(t *testing.T) {
-	if got, want := (lane{name: "fail-sink agent/a1/sink/k1 100%"}).label(), "fail-sink …/k1 100%"; got != want {
+	if got, want := (faultRow{name: "fail-sink agent/a1/sink/k1 100%"}).label(), "fail-sink …/k1 100%"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -21,13 +21,13 @@ const (
 	plotRight  = svgWidth - 36
 	plotTop    = 104
 	plotBottom = plotTop + 220
-	lanesTop   = plotBottom + 34
-	laneHeight = 22
+	rowsTop    = plotBottom + 34
+	rowHeight  = 22
 )
 
 const (
 	pointsMax = 380 // of a line; more samples are averaged
-	lanesMax  = 12  // rows of faults; the last one takes the rest
+	rowsMax   = 12  // rows of faults; the last one takes the rest
 )
 
 // The picture paints its own background, so it is readable also where the viewer's
@@ -53,14 +53,14 @@ func WriteSVG(w io.Writer, t *Test) error {
 		return errors.New("the test has no timeline")
 	}
 	c := newChart(t.Timeline)
-	lanes := faultLanes(t.Timeline.Faults)
-	footer := lanesTop + len(lanes)*laneHeight + 20
+	rows := faultRows(t.Timeline.Faults)
+	footer := rowsTop + len(rows)*rowHeight + 20
 	c.printf(`<svg xmlns="http://www.w3.org/2000/svg" width="%[1]d" height="%[2]d" viewBox="0 0 %[1]d %[2]d" role="img">`, svgWidth, footer+18)
 	c.printf(`<title>%s: faults and throughput</title>`, svgText(t.Name, 200))
 	c.printf(`%s<rect class="page" width="100%%" height="100%%" rx="6"/>`, svgStyle)
 	c.heading(t)
 	c.axes()
-	c.faults(lanes)
+	c.faults(rows)
 	c.line("delivered", func(p point) float64 { return p.delivered })
 	c.line("sent", func(p point) float64 { return p.sent })
 	if len(c.points) == 0 {
@@ -203,14 +203,14 @@ func (c *chart) line(class string, rate func(point) float64) {
 	c.printf(`<path class="%s" d="%s"/>`, class, path.String())
 }
 
-// lane is a row under the plot: the faults of one kind and target.
-type lane struct {
+// faultRow is a row under the plot: the faults of one kind and target.
+type faultRow struct {
 	name   string
 	faults []FaultSpan
 }
 
 // label is the name as markup that fits beside the plot. Of an actor's path, the end tells most.
-func (l lane) label() string {
+func (l faultRow) label() string {
 	const limit = 23
 	kind, target, _ := strings.Cut(l.name, " ")
 	if i := strings.LastIndexByte(target, '/'); i >= 0 && len(l.name) > limit {
@@ -219,26 +219,26 @@ func (l lane) label() string {
 	return svgText(l.name, limit)
 }
 
-func faultLanes(faults []FaultSpan) []lane {
-	var lanes []lane
+func faultRows(faults []FaultSpan) []faultRow {
+	var rows []faultRow
 	for _, f := range faults {
-		i := slices.IndexFunc(lanes, func(l lane) bool { return l.name == f.name() })
+		i := slices.IndexFunc(rows, func(l faultRow) bool { return l.name == f.name() })
 		switch {
 		case i >= 0:
-		case len(lanes) < lanesMax:
-			i, lanes = len(lanes), append(lanes, lane{name: f.name()})
+		case len(rows) < rowsMax:
+			i, rows = len(rows), append(rows, faultRow{name: f.name()})
 		default:
-			i = lanesMax - 1
-			lanes[i].name = "other faults"
+			i = rowsMax - 1
+			rows[i].name = "other faults"
 		}
-		lanes[i].faults = append(lanes[i].faults, f)
+		rows[i].faults = append(rows[i].faults, f)
 	}
-	return lanes
+	return rows
 }
 
-func (c *chart) faults(lanes []lane) {
-	for i, l := range lanes {
-		top := lanesTop + i*laneHeight
+func (c *chart) faults(rows []faultRow) {
+	for i, l := range rows {
+		top := rowsTop + i*rowHeight
 		c.printf(`<path class="grid" d="M%d %dH%d"/>`, plotLeft, top+7, plotRight)
 		c.text(plotLeft-8, float64(top+11), "end", l.label())
 		for _, f := range l.faults {

@@ -69,7 +69,7 @@ func (f *kafkaProducer) check(e Event) error {
 func (f *kafkaProducer) record(e Event) *kgo.Record {
 	r := &kgo.Record{Topic: f.topic, Value: []byte(e.Body)}
 	if f.flumeFormat {
-		event := slabOf(e)
+		event := batchOf(e)
 		defer event.Release()
 		r.Value = event.AppendFlumeEvent(nil, 0)
 	}

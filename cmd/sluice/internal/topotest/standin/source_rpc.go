@@ -68,7 +68,7 @@ func thriftCall(client *thriftrpc.Client) func(*record.Slab, time.Time) (string,
 func (*rpcProducer) check(Event) error { return nil }
 
 func (f *rpcProducer) send(ctx context.Context, events []Event, outcomes []Outcome) error {
-	batch := slabOf(events...)
+	batch := batchOf(events...)
 	defer batch.Release()
 	return f.use(ctx, func(_ net.Conn, deadline time.Time) error {
 		fill(outcomes, Unknown) // also after FAILED: one of several channels may have them
@@ -84,7 +84,7 @@ func (f *rpcProducer) send(ctx context.Context, events []Event, outcomes []Outco
 	})
 }
 
-func slabOf(events ...Event) *record.Slab {
+func batchOf(events ...Event) *record.Slab {
 	batch := record.NewSlab(0)
 	for i, e := range events {
 		batch.Append([]byte(e.Body))

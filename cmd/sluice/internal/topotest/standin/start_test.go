@@ -221,7 +221,7 @@ func TestStandinTellsOwnClusterFromOthers(t *testing.T) {
 	}
 }
 
-func TestStandinFeederTellsWhatTheSenderKnows(t *testing.T) {
+func TestStandinSourceTellsWhatTheSenderKnows(t *testing.T) {
 	top := standinMustStart(t, "a.conf", standinAgent("a", "type = netcat; bind = 0.0.0.0; port = 1", "type = logger"), Options{})
 	source, events := top.Sources[0], []Event{{Body: "a"}, {Body: "b"}, {Body: "c"}}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

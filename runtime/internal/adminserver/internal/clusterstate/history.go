@@ -78,13 +78,13 @@ func (r *Recorder) setOf(id string) timeseries.Set[storedSample] {
 }
 
 // Record adds a sample for each ID.
-func (r *Recorder) Record(now time.Time, figures map[string]Figures) {
+func (r *Recorder) Record(now time.Time, stats map[string]Figures) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	slot := timeseries.SlotOf(now)
 	r.topics.Expire(slot)
 	r.others.Expire(slot)
-	for id, f := range figures {
+	for id, f := range stats {
 		r.setOf(id).Add(id, storedSample{slot, f})
 	}
 	r.topics.Evict(seriesMax)

@@ -43,11 +43,11 @@ func TestHistorySumsTheLastHourOfTheNodesThatAnswer(t *testing.T) {
 }
 
 func TestHistoryOfManyTopicsIsBoundedAndDisplacesNothingElse(t *testing.T) {
-	r, figures := NewRecorder(), map[string]Figures{nodeID("n1"): {}}
+	r, stats := NewRecorder(), map[string]Figures{nodeID("n1"): {}}
 	for i := range 2 * seriesMax {
-		figures[topicID(fmt.Sprint(i))] = Figures{}
+		stats[topicID(fmt.Sprint(i))] = Figures{}
 	}
-	if r.Record(time.Now(), figures); len(r.topics) != seriesMax || len(r.Local(nodeID("n1")).Samples) != 1 {
+	if r.Record(time.Now(), stats); len(r.topics) != seriesMax || len(r.Local(nodeID("n1")).Samples) != 1 {
 		t.Errorf("it holds %d topics and %d other series", len(r.topics), len(r.others))
 	}
 }

@@ -54,7 +54,7 @@ func (o *GroupOffset) lagSeconds(now time.Time) float64 {
 	return 0
 }
 
-// choose picks each group's greatest lag first, since that mostly decides its figure.
+// choose picks each group's greatest lag first, since that mostly decides its time.
 func (l *lagTimer) choose(j *join, budget int) []*GroupOffset {
 	timely := map[int32]bool{} // a hung leader would delay every snapshot
 	for _, a := range j.answers {

@@ -39,18 +39,18 @@ func (s *Sampler) Sample(lags map[string]int64) map[string]Figures {
 	local, now := s.o.Local(), time.Now()
 	seconds := float32(max(now.Sub(s.at), time.Second).Seconds())
 	s.at = now
-	figures := map[string]Figures{}
+	stats := map[string]Figures{}
 	agents, _ := describeAgents(local, now)
-	node := s.addAgents(figures, agents, seconds)
+	node := s.addAgents(stats, agents, seconds)
 	if s.o.Fleet != nil {
-		s.addHosts(figures)
+		s.addHosts(stats)
 	}
 	if b := s.o.Broker(); b != nil {
-		node.In = s.addTopics(figures, b.Catalog, b.Leaders, lags, seconds)
+		node.In = s.addTopics(stats, b.Catalog, b.Leaders, lags, seconds)
 	}
 	node.Bytes = float32(max(0, local.Node.DiskTotal-local.Node.DiskFree))
-	figures[nodeID(local.Node.Name)] = node
-	return figures
+	stats[nodeID(local.Node.Name)] = node
+	return stats
 }
 
 // growth takes a counter that has fallen to have started again from 0.
@@ -62,7 +62,7 @@ func growth(was, is int64) float32 {
 }
 
 // addAgents returns the agents' share of the node's statistics.
-func (s *Sampler) addAgents(figures map[string]Figures, agents []admin.AgentState, seconds float32) (node Figures) {
+func (s *Sampler) addAgents(stats map[string]Figures, agents []admin.AgentState, seconds float32) (node Figures) {
 	counters := make(map[string]componentCounters, len(s.components))
 	for _, a := range agents {
 		for _, c := range a.Components {
@@ -73,7 +73,7 @@ func (s *Sampler) addAgents(figures map[string]Figures, agents []admin.AgentStat
 				Backlog: float32(backlog(&a, &c)), Errors: growth(was.errors, c.Errors),
 			}
 			sum := definitionID(a.Topology, c.Path)
-			figures[sum] = figures[sum].plus(f)
+			stats[sum] = stats[sum].plus(f)
 			switch c.Category {
 			case Source:
 				node.Errors += f.Errors
@@ -90,7 +90,7 @@ func (s *Sampler) addAgents(figures map[string]Figures, agents []admin.AgentStat
 
 // addHosts takes the rates that the connected hosts report, since reports and samples are out of
 // step. The errors that a host had before it came to this node do not count.
-func (s *Sampler) addHosts(figures map[string]Figures) {
+func (s *Sampler) addHosts(stats map[string]Figures) {
 	errors := make(map[string]int64, len(s.hostErrors))
 	for reported := range s.o.Fleet.HostAgents() {
 		a := hostAgent(reported)
@@ -100,7 +100,7 @@ func (s *Sampler) addHosts(figures map[string]Figures) {
 				f.Errors = growth(was, c.Errors)
 			}
 			sum := definitionID(a.Topology, c.Path)
-			errors[c.ID], figures[sum] = c.Errors, figures[sum].plus(f)
+			errors[c.ID], stats[sum] = c.Errors, stats[sum].plus(f)
 		}
 	}
 	s.hostErrors = errors
@@ -108,7 +108,7 @@ func (s *Sampler) addHosts(figures map[string]Figures) {
 
 // addTopics returns the rate of the partitions that the node leads. A partition has no rate in the
 // interval in which its leader changes.
-func (s *Sampler) addTopics(figures map[string]Figures, catalog *broker.Catalog, leaders *broker.Leaders, lags map[string]int64, seconds float32) (written float32) {
+func (s *Sampler) addTopics(stats map[string]Figures, catalog *broker.Catalog, leaders *broker.Leaders, lags map[string]int64, seconds float32) (written float32) {
 	ends := make(map[ledPartition]int64, len(s.ends))
 	for _, t := range catalog.Controller().Image().Topics() {
 		f, uuid, leads := Figures{Backlog: float32(lags[t.Name])}, t.ID.String(), false
@@ -128,7 +128,7 @@ func (s *Sampler) addTopics(figures map[string]Figures, catalog *broker.Catalog,
 			ends[key], f.Bytes, leads = end, f.Bytes+float32(ref.DiskBytes()), true
 		}
 		if leads || f != (Figures{}) {
-			figures[topicID(t.Name)] = f
+			stats[topicID(t.Name)] = f
 		}
 		written += f.In
 	}

@@ -46,15 +46,15 @@ func bytesOf(b []byte, most int) *admin.RecordBytes {
 		return nil
 	}
 	to := &admin.RecordBytes{Size: len(b), Truncated: len(b) > most}
-	cut := min(len(b), most)
-	whole := cut // without the character that the cut splits
-	for to.Truncated && whole > 0 && whole > cut-utf8.UTFMax && !utf8.RuneStart(b[whole]) {
+	limit := min(len(b), most)
+	whole := limit // without the character that the limit splits
+	for to.Truncated && whole > 0 && whole > limit-utf8.UTFMax && !utf8.RuneStart(b[whole]) {
 		whole--
 	}
-	if (whole > 0 || cut == 0) && isText(b[:whole]) {
+	if (whole > 0 || limit == 0) && isText(b[:whole]) {
 		to.Text = string(b[:whole])
 	} else {
-		to.Base64 = bytes.Clone(b[:cut])
+		to.Base64 = bytes.Clone(b[:limit])
 	}
 	return to
 }

@@ -232,7 +232,7 @@ func TestTextIsFoundAcrossChunks(t *testing.T) {
 	}
 }
 
-func TestACutLeavesTextAsText(t *testing.T) {
+func TestTruncationLeavesTextAsText(t *testing.T) {
 	if b := bytesOf([]byte("aä"), 2); b.Text != "a" || b.Size != 3 || !b.Truncated {
 		t.Errorf("got %+v", b)
 	}

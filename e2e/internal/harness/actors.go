@@ -5,29 +5,29 @@ import (
 	"testing"
 )
 
-// Part is an actor as sluice actor tree shows it.
-type Part struct {
+// Actor is what sluice actor tree shows of one.
+type Actor struct {
 	Path     string
 	State    string
 	Reason   string
 	Restarts int
 	Mailbox  int
-	Children []Part
+	Children []Actor
 }
 
-// Parts are the actors of the node whose data is in dir, by path.
-func Parts(t *testing.T, dir string) map[string]Part {
+// Actors are those of the node whose data is in dir, by path.
+func Actors(t *testing.T, dir string) map[string]Actor {
 	t.Helper()
 	out, errs, code := Call(t, "actor", "tree", "--server", dir, "-o", "json")
-	var root Part
+	var root Actor
 	if err := json.Unmarshal([]byte(out), &root); code != 0 || err != nil {
 		t.Fatalf("actor tree: exit code %d, %v\n%s%s", code, err, out, errs)
 	}
-	all := map[string]Part{}
-	var add func(p Part)
-	add = func(p Part) {
-		all[p.Path] = p
-		for _, c := range p.Children {
+	all := map[string]Actor{}
+	var add func(a Actor)
+	add = func(a Actor) {
+		all[a.Path] = a
+		for _, c := range a.Children {
 			add(c)
 		}
 	}

@@ -33,42 +33,42 @@ func checkSuccessor(e linkmeta.Export, superseded bool) error {
 	return nil
 }
 
-// handover decides what of an old primary's inventory gives way to the source's. It does no I/O.
-type handover struct {
+// precedence decides what of an old primary's inventory the source's replaces. It does no I/O.
+type precedence struct {
 	export     linkmeta.Export
 	cluster    string // this one's id
 	superseded bool   // see failback
 }
 
 // whole reports that what the source lacks was not left out on purpose.
-func (h handover) whole() bool { return h.superseded && h.export.Role == linkmeta.WholeSuccessor }
+func (p precedence) whole() bool { return p.superseded && p.export.Role == linkmeta.WholeSuccessor }
 
-// takes reports whether a writable topic gives way. atSource says that the source has its name.
-func (h handover) takes(ours linkmeta.Mirror, atSource bool) bool {
-	theirs := h.export.Mirrors[ours.Topic]
-	fromHere := theirs.State == linkapi.Promoted && theirs.Origin == h.cluster
+// takes reports whether the source takes over a writable topic. atSource says that the source has its name.
+func (p precedence) takes(ours linkmeta.Mirror, atSource bool) bool {
+	theirs := p.export.Mirrors[ours.Topic]
+	fromHere := theirs.State == linkapi.Promoted && theirs.Origin == p.cluster
 	switch role := inventory.RoleOf(ours.Topic); {
 	case theirs.State == linkapi.Promoted && theirs.ID == ours.ID:
-		return h.superseded || fromHere && theirs.Generation > ours.Generation
+		return p.superseded || fromHere && theirs.Generation > ours.Generation
 	case fromHere: // it was created again here
-		return h.superseded
+		return p.superseded
 	case role == inventory.Records:
 		return false
 	default: // each cluster has made its own
-		return h.superseded && atSource || h.whole() && role == inventory.Schemas
+		return p.superseded && atSource || p.whole() && role == inventory.Schemas
 	}
 }
 
 // currentAt is a time, in Unix milliseconds, at which this cluster had all that the source had of a
 // topic. The source may have dropped tombstones since.
-func (h handover) currentAt(topic string, t forkedTopic) int64 {
+func (p precedence) currentAt(topic string, t forkedTopic) int64 {
 	switch {
 	case slices.ContainsFunc(t.partitions, func(f fork) bool { return f.end < f.branch }):
 		return 1 // an old disk, of unknown age
-	case h.superseded:
-		return ownership.LastTakeover(h.export.Lineage).Began.UnixMilli()
+	case p.superseded:
+		return ownership.LastTakeover(p.export.Lineage).Began.UnixMilli()
 	}
-	return h.export.Mirrors[topic].Created
+	return p.export.Mirrors[topic].Created
 }
 
 // overrides is what makes the source's items win.
@@ -82,9 +82,9 @@ type overrides struct {
 }
 
 // items compares the local items with the source's, and with what the source had copied from here.
-func (h handover) items(local, source linkmeta.Items) overrides {
+func (p precedence) items(local, source linkmeta.Items) overrides {
 	y := overrides{copied: map[string]string{}}
-	base := cmp.Or(h.export.Secrets, new(linkmeta.Secrets)).Copied
+	base := cmp.Or(p.export.Secrets, new(linkmeta.Secrets)).Copied
 	for key, value := range local {
 		kind, name := linkmeta.SplitKey(key)
 		sum := linkmeta.Sum(value)
@@ -95,14 +95,14 @@ func (h handover) items(local, source linkmeta.Items) overrides {
 			continue // a history stays, and standDown sees to links
 		case inventory.OnlyRises(kind), kind == inventory.OffsetGaps:
 			continue
-		case !h.superseded && (onlyHere || changedHere && kind != linkapi.Topology):
+		case !p.superseded && (onlyHere || changedHere && kind != linkapi.Topology):
 			continue
 		case kind == linkapi.Topology:
 			y.undeploy = append(y.undeploy, name)
 			y.Note("%s is undeployed here", key)
 		case changedHere && base[key] == "" && (kind == linkapi.User || kind == inventory.BrokerConfig):
 			continue // each cluster has its own, which the sync pass notes
-		case onlyHere && (!h.whole() || outlivesHandover(kind, name)):
+		case onlyHere && (!p.whole() || outlivesFailback(kind, name)):
 			y.Note("%s is only here, and stays", key)
 			continue
 		case linkmeta.Deferred(key):
@@ -119,16 +119,16 @@ func (h handover) items(local, source linkmeta.Items) overrides {
 	return y
 }
 
-// outlivesHandover reports whether even a whole standby may lack an item for good reason.
-func outlivesHandover(kind, name string) bool {
+// outlivesFailback reports whether even a whole standby may lack an item for good reason.
+func outlivesFailback(kind, name string) bool {
 	return kind == inventory.FeatureLevel || inventory.OfTopic(kind) || kind == inventory.BrokerConfig && name == "default.replication.factor"
 }
 
-// yieldItems stops what the source has taken over, and lets the next sync overwrite the rest.
-func (f *failback) yieldItems(ctx context.Context) error {
+// releaseItems stops what the source has taken over, and lets the next sync overwrite the rest.
+func (f *failback) releaseItems(ctx context.Context) error {
 	s := f.s
 	source, _ := syncer.SourceItems(ctx, s.Session, f.taken)
-	y := f.handover().items(s.View().LocalItems(), source)
+	y := f.precedence().items(s.View().LocalItems(), source)
 	s.Notes = append(s.Notes, y.Notes...)
 	for _, text := range y.Notes { // the answer may be cut short, or never arrive
 		s.Log.Info("link reverse", "link", s.Link.Name, "note", text)
@@ -177,7 +177,7 @@ func (f *failback) dropOwnOffsets(ctx context.Context) error {
 
 // dropOffsets returns what has become of them.
 func (f *failback) dropOffsets(ctx context.Context, g *cluster.Group, own kadm.TopicsSet) string {
-	if !f.handover().whole() || g.Protocol == cluster.ShareProtocol {
+	if !f.precedence().whole() || g.Protocol == cluster.ShareProtocol {
 		return "they stay"
 	}
 	deleted, err := f.s.Local.Admin.DeleteOffsets(ctx, g.Name, own)

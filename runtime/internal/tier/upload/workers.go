@@ -6,15 +6,15 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// A job runs one step at a time in each lane. Each lane has its own slots in the node, so no kind
-// of work waits for the slots of another.
+// A job has one worker of each kind, which runs one step at a time. Each kind has its own slots in
+// the node, so none waits for the slots of another.
 const (
-	uploadLane = iota
-	openLane
-	upkeepLane
-	sweepLane
-	mergeLane
-	laneCount
+	uploadWorker = iota
+	openWorker
+	upkeepWorker
+	sweepWorker
+	mergeWorker
+	workerCount
 )
 
 const (
@@ -27,36 +27,36 @@ const (
 	parallelMerges = 2
 )
 
-type lane struct {
+type worker struct {
 	slots *semaphore.Weighted
 	next  func(*schedule, situation, time.Time) action
 	// maintains says that its steps hold job.maintenance.
 	maintains bool
 }
 
-func newLanes() [laneCount]lane {
-	return [...]lane{
-		uploadLane: {slots: semaphore.NewWeighted(parallelPartitions), next: (*schedule).upload},
-		openLane:   {slots: semaphore.NewWeighted(parallelOpens), next: (*schedule).open},
-		upkeepLane: {slots: semaphore.NewWeighted(parallelUpkeep), next: (*schedule).upkeep, maintains: true},
-		sweepLane:  {slots: semaphore.NewWeighted(parallelSweeps), next: (*schedule).sweep, maintains: true},
-		mergeLane:  {slots: semaphore.NewWeighted(parallelMerges), next: (*schedule).merge, maintains: true},
+func newWorkers() [workerCount]worker {
+	return [...]worker{
+		uploadWorker: {slots: semaphore.NewWeighted(parallelPartitions), next: (*schedule).upload},
+		openWorker:   {slots: semaphore.NewWeighted(parallelOpens), next: (*schedule).open},
+		upkeepWorker: {slots: semaphore.NewWeighted(parallelUpkeep), next: (*schedule).upkeep, maintains: true},
+		sweepWorker:  {slots: semaphore.NewWeighted(parallelSweeps), next: (*schedule).sweep, maintains: true},
+		mergeWorker:  {slots: semaphore.NewWeighted(parallelMerges), next: (*schedule).merge, maintains: true},
 	}
 }
 
-// poll starts the lanes in which a step is due, and reports whether there is an upload now or soon.
+// poll starts the workers for which a step is due, and reports whether there is an upload now or soon.
 func (j *job) poll() (busy bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	is, now := j.situation(), time.Now()
-	for i, l := range j.env.lanes {
-		if !j.running[i].Load() && l.next(&j.schedule, is, now) != noAction {
+	for i, w := range j.env.workers {
+		if !j.running[i].Load() && w.next(&j.schedule, is, now) != noAction {
 			j.running[i].Store(true)
 			j.env.run.Start(func() { j.work(i) })
 		}
 	}
 	j.forgetObsoleteFailures(is)
-	return j.running[uploadLane].Load() || is.tier.records || is.backup.records || is.backupUnopened
+	return j.running[uploadWorker].Load() || is.tier.records || is.backup.records || is.backupUnopened
 }
 
 // forgetObsoleteFailures clears those of steps that are no longer needed, which no retry would.
@@ -64,7 +64,7 @@ func (j *job) forgetObsoleteFailures(is situation) {
 	if !is.ready() {
 		return
 	}
-	if j.upkeep.Err() != nil && is.mayUpkeep && !j.running[upkeepLane].Load() {
+	if j.upkeep.Err() != nil && is.mayUpkeep && !j.running[upkeepWorker].Load() {
 		j.upkeep.Reset()
 	}
 	needsSweep := is.tier.mayMaintain && !j.schedule.tier.sweepAt.IsZero() || is.backup.mayMaintain
@@ -79,32 +79,32 @@ func (j *job) forgetObsoleteFailures(is situation) {
 	}
 }
 
-// work runs the steps of a lane until none is due.
+// work runs the steps of a worker until none is due.
 func (j *job) work(index int) {
 	defer j.running[index].Store(false)
-	for j.env.run.Proceed() && j.step(j.env.lanes[index]) {
-		j.poll() // the step may have made one due in another lane
+	for j.env.run.Proceed() && j.step(j.env.workers[index]) {
+		j.poll() // the step may have made one due for another worker
 	}
 }
 
 // step waits for a slot, and reports whether a step was still due then.
-func (j *job) step(l lane) bool {
-	if l.slots.Acquire(j.ctx, 1) != nil {
+func (j *job) step(w worker) bool {
+	if w.slots.Acquire(j.ctx, 1) != nil {
 		return false
 	}
-	defer l.slots.Release(1)
-	if l.maintains {
+	defer w.slots.Release(1)
+	if w.maintains {
 		j.maintenance.Lock()
 		defer j.maintenance.Unlock()
 	}
 	var step action
-	j.update(func() { step = l.next(&j.schedule, j.situation(), time.Now()) })
+	j.update(func() { step = w.next(&j.schedule, j.situation(), time.Now()) })
 	j.perform(step)
 	return step != noAction && j.ctx.Err() == nil
 }
 
 func (j *job) idle() bool {
-	j.mu.Lock() // or one lane could start another meanwhile
+	j.mu.Lock() // or one worker could start another meanwhile
 	defer j.mu.Unlock()
 	for i := range j.running {
 		if j.running[i].Load() {

@@ -12,9 +12,9 @@ import (
 	"github.com/sluicehq/sluice/internal/testing/totals"
 )
 
-// Life is one agent with its store, from the first start to the last count:
+// LogAgent is one agent with its store, from the first start to the last count:
 // a log is tailed through a channel into rolled files.
-type Life struct {
+type LogAgent struct {
 	T     *testing.T
 	Rnd   *rand.Rand
 	Dir   string
@@ -29,8 +29,8 @@ type Life struct {
 	Binary string   // another one than the usual
 }
 
-// LifeSettings is what one life differs from another in.
-type LifeSettings struct {
+// LogAgentSettings choose a LogAgent's configuration.
+type LogAgentSettings struct {
 	Channel string // its type
 	Codec   string // its compression
 	Sinks   int
@@ -39,14 +39,14 @@ type LifeSettings struct {
 	Roll    int // seconds; 0: any
 }
 
-func NewLife(t *testing.T, rnd *rand.Rand, s LifeSettings) *Life {
+func NewLogAgent(t *testing.T, rnd *rand.Rand, s LogAgentSettings) *LogAgent {
 	t.Helper()
-	return NewLifeIn(t, WorkDir(t), rnd, s)
+	return NewLogAgentIn(t, WorkDir(t), rnd, s)
 }
 
-func NewLifeIn(t *testing.T, dir string, rnd *rand.Rand, s LifeSettings) *Life {
+func NewLogAgentIn(t *testing.T, dir string, rnd *rand.Rand, s LogAgentSettings) *LogAgent {
 	t.Helper()
-	l := &Life{T: t, Rnd: rnd, Dir: dir, sinks: s.Sinks, Began: time.Now()}
+	l := &LogAgent{T: t, Rnd: rnd, Dir: dir, sinks: s.Sinks, Began: time.Now()}
 	for _, d := range append([]string{l.in()}, l.Outs()...) {
 		if err := os.MkdirAll(d, 0o700); err != nil {
 			t.Fatal(err)
@@ -59,17 +59,17 @@ func NewLifeIn(t *testing.T, dir string, rnd *rand.Rand, s LifeSettings) *Life {
 	return l
 }
 
-func (l *Life) in() string   { return filepath.Join(l.Dir, "in") }
-func (l *Life) Data() string { return filepath.Join(l.Dir, "data") }
+func (l *LogAgent) in() string   { return filepath.Join(l.Dir, "in") }
+func (l *LogAgent) Data() string { return filepath.Join(l.Dir, "data") }
 
-func (l *Life) Outs() (dirs []string) {
+func (l *LogAgent) Outs() (dirs []string) {
 	for i := range l.sinks {
 		dirs = append(dirs, filepath.Join(l.Dir, fmt.Sprintf("out%d", i+1)))
 	}
 	return dirs
 }
 
-func (l *Life) flumeConf(s LifeSettings) string {
+func (l *LogAgent) flumeConf(s LogAgentSettings) string {
 	var b strings.Builder
 	pick := func(of ...int) int { return of[l.Rnd.IntN(len(of))] }
 	set := func(key string, value any) { fmt.Fprintf(&b, "a1.%s = %v\n", key, value) }
@@ -109,7 +109,7 @@ func (l *Life) flumeConf(s LifeSettings) string {
 }
 
 // Start starts the agent.
-func (l *Life) Start(more ...string) *Node {
+func (l *LogAgent) Start(more ...string) *Node {
 	l.T.Helper()
 	args := []string{"agent", "-n", "a1", "-f", l.Conf, "--data", l.Data(), "--http", "127.0.0.1:0", "--ready-json"}
 	c := Command(l.Wrap, append(args, more...)...)
@@ -121,7 +121,7 @@ func (l *Life) Start(more ...string) *Node {
 }
 
 // Configure adds lines to the configuration.
-func (l *Life) Configure(lines ...string) {
+func (l *LogAgent) Configure(lines ...string) {
 	l.T.Helper()
 	text, err := os.ReadFile(l.Conf)
 	if err != nil {
@@ -132,7 +132,7 @@ func (l *Life) Configure(lines ...string) {
 
 // RunAndKill starts the agent and kills it at a random moment: one in four
 // times perhaps while it starts, else some time after.
-func (l *Life) RunAndKill() {
+func (l *LogAgent) RunAndKill() {
 	l.T.Helper()
 	n := l.Start()
 	if l.Rnd.IntN(4) > 0 {
@@ -149,28 +149,28 @@ func (l *Life) RunAndKill() {
 }
 
 // Finish delivers what is left, stops the agent in order and counts.
-func (l *Life) Finish(n *Node) Verdict {
+func (l *LogAgent) Finish(n *Node) Verdict {
 	l.T.Helper()
 	n.MustBeReady()
 	l.Await(n)
 	n.Stop()
-	return Judge(l.T, l.Feed.Next, l.Outs()...)
+	return CheckOutput(l.T, l.Feed.Next, l.Outs()...)
 }
 
 // Await waits until as many bytes have come out as went in.
-func (l *Life) Await(n *Node) {
+func (l *LogAgent) Await(n *Node) {
 	l.T.Helper()
-	l.awaitQuiet(n, func(int64) bool { return l.IsOut() })
+	l.awaitOutput(n, func(int64) bool { return l.IsOut() })
 }
 
 // IsOut says that every line is in the output. The size alone does not tell: a
-// file may still have a tail of the life before that is about to be cut.
-func (l *Life) IsOut() bool {
-	return BytesIn(l.Outs()...) >= l.Feed.Bytes && len(Judge(l.T, l.Feed.Next, l.Outs()...).Lost) == 0
+// file may still have a tail from before a kill, which the sink is about to truncate.
+func (l *LogAgent) IsOut() bool {
+	return BytesIn(l.Outs()...) >= l.Feed.Bytes && len(CheckOutput(l.T, l.Feed.Next, l.Outs()...).Lost) == 0
 }
 
-// awaitQuiet waits until enough has come out.
-func (l *Life) awaitQuiet(n *Node, enough func(sum int64) bool) {
+// awaitOutput waits until enough has come out.
+func (l *LogAgent) awaitOutput(n *Node, enough func(sum int64) bool) {
 	l.T.Helper()
 	last, since := int64(-1), time.Now()
 	for {
@@ -183,14 +183,14 @@ func (l *Life) awaitQuiet(n *Node, enough func(sum int64) bool) {
 		}
 		if time.Since(since) > StillMax {
 			l.T.Fatalf("%d bytes went in, %d came out, and nothing more for %v\nreadyz: %s\n%s\n%s",
-				l.Feed.Bytes, sum, StillMax, n.Get("/readyz?verbose"), Judge(l.T, l.Feed.Next, l.Outs()...), n.Messages())
+				l.Feed.Bytes, sum, StillMax, n.Get("/readyz?verbose"), CheckOutput(l.T, l.Feed.Next, l.Outs()...), n.Messages())
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
 }
 
 // MustBeWhole fails the test unless every line came once.
-func (l *Life) MustBeWhole(v Verdict) {
+func (l *LogAgent) MustBeWhole(v Verdict) {
 	l.T.Helper()
 	l.T.Logf("%d kills in %v: %v", l.Kills, time.Since(l.Began).Round(time.Millisecond), v)
 	totals.Records(v.Sent, len(v.Lost))
@@ -200,7 +200,7 @@ func (l *Life) MustBeWhole(v Verdict) {
 }
 
 // Replace gives a component, such as "sinks.k1", other properties.
-func (l *Life) Replace(component string, properties ...string) {
+func (l *LogAgent) Replace(component string, properties ...string) {
 	l.T.Helper()
 	text, err := os.ReadFile(l.Conf)
 	if err != nil {
@@ -229,7 +229,7 @@ a.sources.r.channels = SINKS
 `
 
 // Put writes lines in some bursts.
-func (l *Life) Put(lines int) {
+func (l *LogAgent) Put(lines int) {
 	l.T.Helper()
 	for ; lines > 0; lines -= 50 {
 		if err := l.Feed.Lines(min(50, lines)); err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 
-func TestAnOldPrimaryYieldsAsMuchAsWasTakenOver(t *testing.T) {
+func TestAnOldPrimaryReleasesAsMuchAsWasTakenOver(t *testing.T) {
 	one, two := linkmeta.JSON(1), linkmeta.JSON(2)
 	local := linkmeta.Items{
 		"user same": one, "user deleted": one, "user changed": two, "user new": one, "user admin": one,
@@ -29,14 +29,14 @@ func TestAnOldPrimaryYieldsAsMuchAsWasTakenOver(t *testing.T) {
 		{true, "", "lake,new,user changed,user deleted,user same", "user new is only here, and stays"},
 		{true, linkmeta.WholeSuccessor, "fleet-token,lake,new,user changed,user deleted,user new,user same", "user new was only here"},
 	} {
-		y := handover{export: linkmeta.Export{Secrets: secrets, Role: c.role}, superseded: c.superseded}.items(local, source)
+		y := precedence{export: linkmeta.Export{Secrets: secrets, Role: c.role}, superseded: c.superseded}.items(local, source)
 		got := slices.AppendSeq(y.undeploy, maps.Keys(y.copied))
 		for _, item := range y.remove {
 			got = append(got, item.Kind)
 		}
 		slices.Sort(got)
 		if strings.Join(got, ",") != c.want || !strings.Contains(strings.Join(y.Notes, "\n"), c.note) {
-			t.Errorf("%+v: yields %q, with notes %q", c, got, y.Notes)
+			t.Errorf("%+v: releases %q, with notes %q", c, got, y.Notes)
 		}
 	}
 }
@@ -58,7 +58,7 @@ func TestAFailbackLeavesTopicsThatTheSourceNeverHadFromHere(t *testing.T) {
 		"schemas only here":     {linkmeta.Mirror{Topic: "_schemas"}, false, true, true},
 		"schemas, no takeover":  {linkmeta.Mirror{Topic: "_schemas"}, true, false, false},
 	} {
-		if got := (handover{export, "east", c.superseded}).takes(c.ours, c.atSource); got != c.want {
+		if got := (precedence{export, "east", c.superseded}).takes(c.ours, c.atSource); got != c.want {
 			t.Errorf("%s: taken is %v", name, got)
 		}
 	}

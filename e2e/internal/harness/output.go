@@ -59,9 +59,9 @@ func Ranges(ids []int) string {
 	return strings.Join(parts, " ")
 }
 
-// Judge reads every file in the directories, each of which must consist of
+// CheckOutput reads every file in the directories, each of which must consist of
 // whole lines that were sent.
-func Judge(t *testing.T, sent int, dirs ...string) Verdict {
+func CheckOutput(t *testing.T, sent int, dirs ...string) Verdict {
 	t.Helper()
 	v := Verdict{Sent: sent}
 	first := make([]string, sent) // where each id was seen first
