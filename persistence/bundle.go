@@ -11,7 +11,7 @@ import (
 type bundle struct {
 	log      *Log
 	number   uint64
-	entries  []Entry // a cut only at the beginning
+	entries  []Entry // only the first may truncate the log
 	changes  []byte  // as in frames, behind each other
 	bytes    int     // of a transaction
 	pos      segment.Position
@@ -53,7 +53,7 @@ func (s *bundleList) keep(p *part, unflushed *unflushedSet) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	b := s.last
-	if b == nil || b.bytes+w.size > lazyBytes || len(b.entries) > layout.TxnKeys/2 || w.cuts() {
+	if b == nil || b.bytes+w.size > lazyBytes || len(b.entries) > layout.TxnKeys/2 || w.truncates() {
 		s.made++
 		unflushed.add(p.log)
 		b = &bundle{log: p.log, number: s.made, unsynced: true}

@@ -130,15 +130,15 @@ func (c *catalogue) Index(gid uint32) *index.Log {
 
 // Indexes implements recovery.Catalogue.
 func (c *catalogue) Indexes() []*index.Log {
-	return partsOf(c, func(l *Log) *index.Log { return l.index })
+	return mapLogs(c, func(l *Log) *index.Log { return l.index })
 }
 
-// partsOf returns one part of each log, by gid.
-func partsOf[P any](c *catalogue, part func(*Log) P) (parts []P) {
+// mapLogs returns what pick selects of each log, by gid.
+func mapLogs[P any](c *catalogue, pick func(*Log) P) (all []P) {
 	for _, l := range c.sortedLogs() {
-		parts = append(parts, part(l))
+		all = append(all, pick(l))
 	}
-	return parts
+	return all
 }
 
 // freeze implements backup.Env.Freeze.

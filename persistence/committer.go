@@ -89,7 +89,7 @@ type committer struct {
 }
 
 func newCommitter(env *writeEnv, mainDisk *syncPool, finish func([]item, error), dropOffline func([]item)) *committer {
-	c := &committer{writeEnv: env, finish: finish, dropOffline: dropOffline, cutKeys: cutKeysNormal}
+	c := &committer{writeEnv: env, finish: finish, dropOffline: dropOffline, cutKeys: truncateKeysNormal}
 	c.early = earlyAcks{c: c, mainDisk: mainDisk, held: map[*Log]bool{}, own: map[*Log]bool{}}
 	c.unindexed = unindexed{c: c, bundles: map[*Log][]*bundle{}, own: map[*Log]bool{}}
 	c.ready.L = &c.mu
@@ -252,7 +252,7 @@ func fill(items []item) int {
 	size, n := 0, 0
 	for n < len(items) && n < layout.TxnKeys/4 {
 		size += items[n].size()
-		if n > 0 && (size > layout.TxnBytes || items[n].cut() != nil) {
+		if n > 0 && (size > layout.TxnBytes || items[n].truncation() != nil) {
 			break
 		}
 		n++

@@ -255,7 +255,7 @@ func TestReadersDoNotTakeACutForDamage(t *testing.T) {
 			read := func(what string, fn func() error) {
 				wg.Go(func() {
 					for !over.Load() {
-						if err := fn(); err != nil && !errors.Is(err, persistence.ErrCut) {
+						if err := fn(); err != nil && !errors.Is(err, persistence.ErrTruncated) {
 							t.Errorf("%s: %v", what, err)
 							return
 						}

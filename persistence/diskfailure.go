@@ -85,7 +85,7 @@ func (s *Store) ReopenLog(l *Log) error {
 	if offline == nil || l.index.IsDeleted() {
 		return offline
 	}
-	if err := s.queue.drainOffline(l); err != nil {
+	if err := s.queue.flushOffline(l); err != nil {
 		return fmt.Errorf("%w; %w", offline, err)
 	}
 	l.heldOffline.Store(&offline)
@@ -118,8 +118,8 @@ func (s *Store) recoverLog(l *Log) error {
 
 var errWritesInFlight = errors.New("writes from before are still being refused")
 
-// drainOffline returns nil once no write of the offline log l is on its way, and Badger has those that count.
-func (q *writeQueue) drainOffline(l *Log) error {
+// flushOffline returns nil once no write of the offline log l is on its way, and Badger has those that count.
+func (q *writeQueue) flushOffline(l *Log) error {
 	if err := q.flushLog(l); err != nil {
 		return err
 	}

@@ -143,7 +143,7 @@ func TestABackupFailsWithoutADisk(t *testing.T) {
 		mustBeOffline(t, during, after)
 		wantErrorWith(t, after, "log hit: disk "+d.a)
 		must(t, d.DeleteLog("hit"))
-		must(t, drain(snapshotOf(t, d.Store)))
+		must(t, readAndDiscard(snapshotOf(t, d.Store)))
 	})
 }
 
@@ -159,7 +159,7 @@ func TestABackupGivesWayOnAFullDataDisk(t *testing.T) {
 		m.l.FillDiskForTest()
 		must(t, errors.Join(d.DeleteLog("big"), d.TendForTest()))
 		synctest.Wait()
-		wantErrorWith(t, drain(p), d.a+": "+persistence.ErrNoSpace.Error())
+		wantErrorWith(t, readAndDiscard(p), d.a+": "+persistence.ErrNoSpace.Error())
 	})
 }
 

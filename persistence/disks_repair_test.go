@@ -106,7 +106,7 @@ func TestACheckNamesExactlyWhatNeedsAMissingDisk(t *testing.T) {
 	r, needs := d.check(), "needs the disk "+d.a
 	want := []persistence.Doubt{{Log: "onA", Next: 320, What: needs}, {Log: "spanning", First: 10, Next: 20, What: needs}}
 	if len(r.Doubts) != 3 || !slices.Equal(r.Doubts[:2], want) || !r.Disks[1].Missed() || r.Logs[2].Records != 20 {
-		t.Errorf("got %+v, want the doubts %v and the disk", r, want)
+		t.Errorf("got %+v, want the losses %v and the disk", r, want)
 	}
 	if r := d.check(d.a+".away", d.b); len(r.Doubts) > 0 {
 		t.Errorf("with the disk at another path: %v", r.Doubts)

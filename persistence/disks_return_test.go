@@ -57,28 +57,28 @@ func TestADiskThatOnlyHungComesBackWithItsLogs(t *testing.T) {
 	tier.Medium(t)
 	synctest.Test(t, func(t *testing.T) {
 		d := openThreeDisks(t)
-		hit, idle, lazy := d.logOn(d.a, "hit"), d.logOn(d.a, "idle"), d.logOn(d.a, "lazy")
+		hit, idle, interval := d.logOn(d.a, "hit"), d.logOn(d.a, "idle"), d.logOn(d.a, "interval")
 		renewed := d.logOn(d.a, "renewed")
 		idle.compact(t, 10, func() bool { return false })
-		lazy.flush = persistence.Interval(time.Hour)
-		lazy.open(t, d.Store)
+		interval.flush = persistence.Interval(time.Hour)
+		interval.open(t, d.Store)
 		for range 2 {
-			must(t, errors.Join(d.MoveLog(hit.l, d.a), d.MoveLog(idle.l, d.a), d.MoveLog(lazy.l, d.a)))
+			must(t, errors.Join(d.MoveLog(hit.l, d.a), d.MoveLog(idle.l, d.a), d.MoveLog(interval.l, d.a)))
 			elapse(time.Minute) // background work would wait for a mutex, which stops the fake clock
-			must(t, d.Do(lazy.write(3, 100)))
+			must(t, d.Do(interval.write(3, 100)))
 			end, acknowledged := d.hang(), len(hit.batches)
 			mustBeOffline(t, d.Do(hit.write(1, 20_000)))
 			mustBeOffline(t, d.reopen(hit), d.reopen(idle))
 			must(t, d.DeleteLog(renewed.name))
 			end(nil)
-			must(t, d.reopen(hit, idle, lazy))
+			must(t, d.reopen(hit, idle, interval))
 			hit.keepReplayed(t, acknowledged)
-			d.mustWork(hit, idle, lazy)
+			d.mustWork(hit, idle, interval)
 		}
 		d.stop()
 		mustBeIntact(t, d.main)
-		d.start(hit, idle, lazy)
-		if d.mustWork(hit, idle, lazy); len(d.Doubts()) > 0 {
+		d.start(hit, idle, interval)
+		if d.mustWork(hit, idle, interval); len(d.Doubts()) > 0 {
 			t.Errorf("the start reports %v", d.Doubts())
 		}
 	})

@@ -179,7 +179,7 @@ func TestAFailedDiskCostsOnlyItsLogsUntilItIsBack(t *testing.T) {
 func TestRecordsThatAFailedDiskHasNotFsyncedAreReportedWhenItIsBack(t *testing.T) {
 	tier.Medium(t)
 	d := openThreeDisks(t)
-	m := d.logOn(d.a, "lazy")
+	m := d.logOn(d.a, "interval")
 	m.flush = persistence.Interval(time.Hour)
 	m.open(t, d.Store)
 	must(t, d.Do(m.write(1, 100)))
@@ -235,11 +235,11 @@ func TestAHungDiskDelaysNoOtherAndGoesOffline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := openThreeDisks(t)
 		hit, other := d.logOn(d.a, "hit"), d.logOn(d.b, "other")
-		lazy := d.logOn(d.a, "lazy")
-		lazy.flush = persistence.Interval(time.Hour)
-		lazy.open(t, d.Store)
+		interval := d.logOn(d.a, "interval")
+		interval.flush = persistence.Interval(time.Hour)
+		interval.open(t, d.Store)
 		time.Sleep(time.Minute) // background work would wait for a mutex, which stops the fake clock
-		must(t, d.Do(lazy.write(1, 100)))
+		must(t, d.Do(interval.write(1, 100)))
 		thaw := make(chan struct{})
 		defer close(thaw)
 		d.inject(func(string) error { <-thaw; return syscall.EIO })

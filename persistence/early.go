@@ -21,7 +21,7 @@ const sharedBytes = 128 << 10
 func (w *Write) replayable() bool {
 	// Truncations and trims take effect for readers in finishWrite, after their transaction.
 	// Strict writes and Raft hard states are promised to be in Badger when they are answered.
-	if len(w.Appends) == 0 || w.Strict || w.hard || w.cuts() || len(w.Trims) > 0 {
+	if len(w.Appends) == 0 || w.Strict || w.hard || w.truncates() || len(w.Trims) > 0 {
 		return false
 	}
 	l := w.Appends[0].Log
@@ -49,7 +49,7 @@ func (q *writeQueue) prefersShared(w *Write, bytes int) bool {
 		return false
 	}
 	appends := &w.Appends[0].Log.appends
-	// Shared batches are written twice, since the drainer copies them to their log. That costs
+	// Shared batches are written twice, since the evictor copies them to their log. That costs
 	// more than the saved fsync if the batches are large, or if enough of this log's bytes wait
 	// to be worth an fsync of their own.
 	if bytes > min(sharedBytes-appends.paced.bytes, len(w.Appends)*2*q.opt.Threshold) {
@@ -69,7 +69,7 @@ func (w *Write) payloadBytes() (bytes int) {
 	return bytes
 }
 
-// weight is the work that sharing w leaves for the drainer.
+// weight is the work that sharing w leaves for the evictor.
 func (w *Write) weight() int64 { return packing.Weight(len(w.Appends), int64(w.payloadBytes())) }
 
 // earlyAcks picks those writes from the committer's groups. It belongs to the committer's goroutine.

@@ -73,7 +73,7 @@ var (
 	ErrDeleted      = health.ErrDeleted       // the log was deleted
 	ErrNoSpace      = space.ErrNoSpace        // the volume is nearly full
 	ErrTrimmed      = batchio.ErrTrimmed      // the offset is below the log's start
-	ErrCut          = index.ErrCut            // the batch was truncated during the read
+	ErrTruncated    = index.ErrTruncated      // the batch was truncated during the read
 	ErrRewriting    = compaction.ErrRewriting // the log is being compacted already
 	ErrSnapshotOpen = backup.ErrSnapshotOpen  // another snapshot is open
 )

@@ -18,13 +18,13 @@ func withFsync(w *persistence.Write) *persistence.Write {
 	return w
 }
 
-func TestAWriteWithFsyncCostsALazyLogOneFsyncAndIsSoonIndexed(t *testing.T) {
-	dir, lazy := t.TempDir(), persistence.LogOptions{Flush: persistence.Interval(time.Hour)}
+func TestAWriteWithFsyncCostsAnIntervalLogOneFsyncAndIsSoonIndexed(t *testing.T) {
+	dir, interval := t.TempDir(), persistence.LogOptions{Flush: persistence.Interval(time.Hour)}
 	synctest.Test(t, func(t *testing.T) {
 		g := newGate()
 		s := open(t, dir, withFaults(g))
 		defer closeStore(t, s)
-		l := openLog(t, s, "a", lazy)
+		l := openLog(t, s, "a", interval)
 		submit(t, s, appendOf(l, 0, 100, 1))
 		g.forget()
 		submit(t, s, withFsync(appendOf(l, 1, 100, 1)))
@@ -33,7 +33,7 @@ func TestAWriteWithFsyncCostsALazyLogOneFsyncAndIsSoonIndexed(t *testing.T) {
 		}
 		crashed := open(t, copyOf(t, dir))
 		defer closeStore(t, crashed)
-		expect(t, openLog(t, crashed, "a", lazy), []int{0, 1}, hundredBytes)
+		expect(t, openLog(t, crashed, "a", interval), []int{0, 1}, hundredBytes)
 		<-time.After(100 * time.Millisecond)
 		if len(g.only(persistence.OpCommit)) == 0 {
 			t.Error("it is not in Badger after 100 ms")
@@ -71,13 +71,13 @@ func TestAWriteWithFsyncFailsIfTheFsyncOfEarlierOnesDoes(t *testing.T) {
 	})
 }
 
-func TestAStrictEntryCostsALazyLogOneCommitAndKeepsItsPlace(t *testing.T) {
-	dir, lazy := t.TempDir(), persistence.LogOptions{Raft: true, Flush: persistence.Interval(time.Hour)}
+func TestAStrictEntryCostsAnIntervalLogOneCommitAndKeepsItsPlace(t *testing.T) {
+	dir, interval := t.TempDir(), persistence.LogOptions{Raft: true, Flush: persistence.Interval(time.Hour)}
 	synctest.Test(t, func(t *testing.T) {
 		g := newGate()
 		s := open(t, dir, withFaults(g))
 		defer closeStore(t, s)
-		l := openLog(t, s, "a", lazy)
+		l := openLog(t, s, "a", interval)
 		for n, step := range []struct {
 			strict bool
 			waits  []string
@@ -99,6 +99,6 @@ func TestAStrictEntryCostsALazyLogOneCommitAndKeepsItsPlace(t *testing.T) {
 		}
 		crashed := open(t, copyOf(t, dir))
 		defer closeStore(t, crashed)
-		expect(t, openLog(t, crashed, "a", lazy), []int{0, 1, 2, 3, 4}, hundredBytes)
+		expect(t, openLog(t, crashed, "a", interval), []int{0, 1, 2, 3, 4}, hundredBytes)
 	})
 }

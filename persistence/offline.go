@@ -94,7 +94,7 @@ func (o RestoreOptions) openRestored(dir string) (*restore.Store, error) {
 	if err := s.open(nil); err != nil {
 		return nil, err
 	}
-	reclaimed := partsOf(s.catalogue, func(l *Log) *reclaim.Log { return l.reclaim })
+	reclaimed := mapLogs(s.catalogue, func(l *Log) *reclaim.Log { return l.reclaim })
 	r := &restore.Store{Logs: s.catalogue.Indexes(), Queue: s.queue, Close: s.Close, Roll: func() error { return s.tender.RollRestored(reclaimed) }}
 	if o.Gaps != nil {
 		r.Gaps = func() map[string]int64 { return o.Gaps(s) }

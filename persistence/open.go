@@ -264,7 +264,7 @@ func (rc *opening) recover(old bool, w durability.Checkpoint) (err error) {
 			rc.queue.high.Store(max(rc.queue.high.Load(), int64(l.Next())))
 		}
 	}
-	if rc.doubts, err = recovery.SkipDoubtful(rc.catalogue.Indexes(), w); err != nil {
+	if rc.doubts, err = recovery.SkipPossiblyLost(rc.catalogue.Indexes(), w); err != nil {
 		return err
 	}
 	return rc.queue.FlushLazy() // what is marked stays so, whoever asks again

@@ -14,7 +14,7 @@ import (
 // paceTick is how often the backlog is read and delayed writes are released.
 const paceTick = 2 * time.Millisecond
 
-// pacer delays the writes that feed the shared segments while the drainer is behind. Leaders,
+// pacer delays the writes that feed the shared segments while the evictor is behind. Leaders,
 // followers, links and agents all wait for their writes, so this one place slows them all.
 // Its methods need writeQueue.mu. The invariants:
 //

@@ -71,10 +71,10 @@ func TestABacklogSlowsWritersAndKeepsThemOutOfBadger(t *testing.T) {
 		if err != nil || f.Packing.PacedSeconds != 0.2 || f.Packing.SharedBytes < 2000*int64(s.acknowledged()) {
 			t.Errorf("%+v, %v; want 0.2 paced seconds, and all batches in shared segments", f.Packing, err)
 		}
-		must(t, s.DrainForTest())
+		must(t, s.EvictSharedForTest())
 		time.Sleep(5 * time.Millisecond)
 		if n := s.acknowledged(); n != 1000 {
-			t.Errorf("%d of 1000 batches were acknowledged after the drain", n)
+			t.Errorf("%d of 1000 batches were acknowledged after the eviction", n)
 		}
 	})
 }
@@ -139,8 +139,8 @@ func TestALogThatCannotBePackedPinsNoFurtherSharedSegment(t *testing.T) {
 	for range 3 {
 		damaged.fill(t, s, 100)
 		sound.fill(t, s, 100)
-		if err, left := s.DrainForTest(), segmentFiles(t, dir, sharedFolder); err == nil || !slices.Equal(left, pinned) {
-			t.Fatalf("the drain returns %v and leaves %v, want an error and %v", err, left, pinned)
+		if err, left := s.EvictSharedForTest(), segmentFiles(t, dir, sharedFolder); err == nil || !slices.Equal(left, pinned) {
+			t.Fatalf("the eviction returns %v and leaves %v, want an error and %v", err, left, pinned)
 		}
 	}
 	sound.check(t, sound.l)

@@ -55,7 +55,7 @@ func (c childSettings) writePacking() error {
 		}
 		var failed error
 		if round%3 == 2 {
-			failed = errors.Join(s.DrainForTest(), s.ReclaimForTest(), s.PurgeForTest())
+			failed = errors.Join(s.EvictSharedForTest(), s.ReclaimForTest(), s.PurgeForTest())
 		}
 		failed = errors.Join(failed, moveAround(s, round))
 		wg.Wait()

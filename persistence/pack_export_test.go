@@ -20,15 +20,15 @@ func (s *Store) ShareForTest(busy bool) error {
 
 // FallBehindForTest has writers paced at the lowest rate until the next drain ends.
 func (s *Store) FallBehindForTest() {
-	backlog := s.packer.Drainer.Backlog()
+	backlog := s.packer.Evictor.Backlog()
 	s.dir.Shared.Progress.Wrote(min(512<<20, backlog.Spare/8) - backlog.Waiting)
 }
 
 // PackForTest packs what Badger has of l.
 func (s *Store) PackForTest(l *Log) error { return l.packing.Pack() }
 
-// DrainForTest empties the shared segments.
-func (s *Store) DrainForTest() error { return s.packer.Drainer.Drain() }
+// EvictSharedForTest empties the shared segments.
+func (s *Store) EvictSharedForTest() error { return s.packer.Evictor.Evict() }
 
 // CheckpointForTest has Badger index everything that was acknowledged.
 func (s *Store) CheckpointForTest() error {

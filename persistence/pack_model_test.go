@@ -44,9 +44,9 @@ func newModelLog(t testing.TB, s *persistence.Store, name string) *modelLog {
 	return m
 }
 
-func (m *modelLog) lead(cut bool) *persistence.Write {
+func (m *modelLog) lead(truncate bool) *persistence.Write {
 	m.index, m.term = m.index+1, m.term+1
-	return &persistence.Write{Each: true, Appends: []persistence.Append{{Log: m.l, Index: m.index, Term: m.term, Base: m.next, Cut: cut}}}
+	return &persistence.Write{Each: true, Appends: []persistence.Append{{Log: m.l, Index: m.index, Term: m.term, Base: m.next, Cut: truncate}}}
 }
 
 func (m *modelLog) text(offset record.Offset) string { return fmt.Sprintf("<%s@%d>", m.name, offset) }
@@ -184,7 +184,7 @@ func maintain(t testing.TB, s *persistence.Store, logs []*persistence.Log) (stop
 					return
 				case <-time.After(every):
 				}
-				if err := fn(logs[i%len(logs)]); err != nil && !errors.Is(err, persistence.ErrCut) && !errors.Is(err, persistence.ErrTrimmed) {
+				if err := fn(logs[i%len(logs)]); err != nil && !errors.Is(err, persistence.ErrTruncated) && !errors.Is(err, persistence.ErrTrimmed) {
 					t.Errorf("in the background: %v", err)
 					return
 				}
@@ -192,7 +192,7 @@ func maintain(t testing.TB, s *persistence.Store, logs []*persistence.Log) (stop
 		})
 	}
 	repeat(3*time.Millisecond, s.PackForTest)
-	repeat(40*time.Millisecond, func(*persistence.Log) error { return s.DrainForTest() })
+	repeat(40*time.Millisecond, func(*persistence.Log) error { return s.EvictSharedForTest() })
 	repeat(30*time.Millisecond, func(*persistence.Log) error { return s.ReclaimForTest() })
 	repeat(5*time.Millisecond, func(l *persistence.Log) error {
 		_, err := l.ReadBatches(max(l.Start(), l.Next()-500), l.Next(), 1<<20, nil)

@@ -263,7 +263,7 @@ func wantRepaired(t *testing.T, dir string, m *modelLog, lost ...record.Offset) 
 	s := open(t, dir)
 	defer closeStore(t, s)
 	l := m.open(t, s)
-	must(t, errors.Join(s.DrainForTest(), s.PackForTest(l)))
+	must(t, errors.Join(s.EvictSharedForTest(), s.PackForTest(l)))
 	got := slices.DeleteFunc(content(t, l), func(b []byte) bool { return record.Batch(b).Blank() })
 	want := slices.DeleteFunc(slices.Clone(m.batches), func(b modelBatch) bool { return slices.Contains(lost, b.offset) })
 	if !slices.EqualFunc(got, want, func(got []byte, want modelBatch) bool { return bytes.Equal(got, want.payload) }) {
@@ -307,7 +307,7 @@ func TestDamageThatWasHealedStopsNeitherPackingNorTheNextStart(t *testing.T) {
 		m.l.OnDamage(func(*persistence.ErrDamaged) { told.Store(true) })
 		must(t, s.ShareForTest(where == "shared"))
 		m.fill(t, s, 500)
-		pack := func() error { return errors.Join(s.DrainForTest(), s.PackForTest(m.l)) }
+		pack := func() error { return errors.Join(s.EvictSharedForTest(), s.PackForTest(m.l)) }
 		if where == "packed" {
 			must(t, pack())
 		}
@@ -336,12 +336,12 @@ func TestADamagedBatchKeepsOnlyItsOwnSharedSegment(t *testing.T) {
 	must(t, m.l.Corrupt(5))
 	kept := segmentFiles(t, dir, sharedFolder)
 	for range 2 {
-		must(t, s.DrainForTest())
+		must(t, s.EvictSharedForTest())
 		m.fill(t, s, 5000)
 		closeStore(t, s)
 		s = open(t, dir, skipChild)
 		m.l = m.open(t, s)
-		must(t, errors.Join(s.ShareForTest(true), s.DrainForTest()))
+		must(t, errors.Join(s.ShareForTest(true), s.EvictSharedForTest()))
 		if left := segmentFiles(t, dir, sharedFolder); !slices.Equal(left, kept) {
 			t.Errorf("%v are left, want %v", left, kept)
 		}
@@ -350,7 +350,7 @@ func TestADamagedBatchKeepsOnlyItsOwnSharedSegment(t *testing.T) {
 	e, _, err := m.l.Find(5)
 	must(t, err)
 	_, err = m.l.Patch(e, m.batches[5].payload)
-	must(t, errors.Join(err, s.DrainForTest()))
+	must(t, errors.Join(err, s.EvictSharedForTest()))
 	if left := segmentFiles(t, dir, sharedFolder); len(left) > 0 {
 		t.Errorf("%v are left after the repair", left)
 	}
@@ -403,7 +403,7 @@ func TestDeletedRecordsLeaveRunsAndSharedSegments(t *testing.T) {
 	m, deleted := newModelLog(t, s, "a"), newModelLog(t, s, "deleted")
 	m.fill(t, s, 2000)
 	deleted.fill(t, s, 100)
-	must(t, errors.Join(s.DeleteLog("deleted"), s.DrainForTest()))
+	must(t, errors.Join(s.DeleteLog("deleted"), s.EvictSharedForTest()))
 	gone := func(text string) {
 		t.Helper()
 		reclaimAll(t, s)
@@ -426,6 +426,6 @@ func TestDeletedRecordsLeaveRunsAndSharedSegments(t *testing.T) {
 	reclaimAll(t, s)
 	wantSegmentsBelow(t, dir, 0)
 	m.fill(t, s, 500)
-	must(t, s.DrainForTest())
+	must(t, s.EvictSharedForTest())
 	m.check(t, m.l)
 }

@@ -226,7 +226,7 @@ func (q *writeQueue) finishWrite(w *Write, failed error) {
 			t.Log.reclaim.Trim(t.To)
 		}
 	}
-	w.cutOver()
+	w.endTruncation()
 	// The caller may reuse w once Done is called, so its parts are read first. The counts fall
 	// only after Done, or a worker could acknowledge a later write of an interval log before w.
 	var strict, late []*Log

@@ -203,16 +203,16 @@ func TestSegmentsAreReleasedAfterAKill(t *testing.T) {
 	first := t.TempDir()
 	s := open(t, first)
 	defer closeStore(t, s)
-	lazy := persistence.LogOptions{Flush: persistence.Interval(time.Hour)}
-	appendFramed(t, s, openLog(t, s, "a", lazy), 0, 20)
+	interval := persistence.LogOptions{Flush: persistence.Interval(time.Hour)}
+	appendFramed(t, s, openLog(t, s, "a", interval), 0, 20)
 
 	dir := copyOf(t, first)
 	killed := open(t, dir, skipChild)
-	appendFramed(t, killed, openLog(t, killed, "a", lazy), 20, 22)
+	appendFramed(t, killed, openLog(t, killed, "a", interval), 20, 22)
 	closeStore(t, killed)
 	killed = open(t, dir)
 	defer closeStore(t, killed)
-	l := openLog(t, killed, "a", lazy)
+	l := openLog(t, killed, "a", interval)
 	trimTo(t, killed, l, 1)
 	reclaimAll(t, killed)
 	wantSegmentsBelow(t, dir, 23*framedSize) // the replay has copied the first 20

@@ -49,7 +49,7 @@ func TestARepairKeepsNothingInMemoryForEachBatch(t *testing.T) {
 	for range 150 {
 		must(t, s.Do(m.write(1000, 40)))
 	}
-	must(t, errors.Join(s.DrainForTest(), s.PackForTest(m.l), m.l.Corrupt(1000)))
+	must(t, errors.Join(s.EvictSharedForTest(), s.PackForTest(m.l), m.l.Corrupt(1000)))
 	closeStore(t, s)
 	eachHarm(t, dir, func(t *testing.T, dir string) {
 		var began, grown int64
@@ -164,7 +164,7 @@ func TestACheckPassesAFlipInASharedSegmentOnlyIfEveryBatchIsIntact(t *testing.T)
 		must(t, err)
 		if found[len(report.Doubts) > 0]++; len(report.Doubts) == 0 {
 			s := open(t, dir, skipChild)
-			must(t, s.DrainForTest())
+			must(t, s.EvictSharedForTest())
 			m.check(t, m.open(t, s))
 			closeStore(t, s)
 		}

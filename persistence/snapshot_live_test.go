@@ -117,7 +117,7 @@ func TestABackupAndItsRestoreTakeOnlyLiveBytes(t *testing.T) {
 				}
 			}
 			again := restoreFrom(t, restored.Cipher(), snapshotOf(t, restored), true)
-			must(t, again.DrainForTest())
+			must(t, again.EvictSharedForTest())
 			for _, m := range models {
 				l := m.open(t, restored)
 				if _, _, err := l.Scrub(0, l.Next(), 1<<30); err != nil {
@@ -144,7 +144,7 @@ func TestOnlyDamageToLiveBatchesFailsABackup(t *testing.T) {
 	flipText(t, segmentFiles(t, dir, sharedFolder), m.text(20))
 	m.check(t, m.open(t, restoreFrom(t, nil, snapshotOf(t, s), true)))
 	flipText(t, segmentFiles(t, dir, sharedFolder), m.text(99))
-	if _, damaged := errors.AsType[*persistence.ErrDamaged](drain(snapshotOf(t, s))); !damaged {
+	if _, damaged := errors.AsType[*persistence.ErrDamaged](readAndDiscard(snapshotOf(t, s))); !damaged {
 		t.Error("a damaged batch in a shared segment was backed up")
 	}
 }
@@ -161,11 +161,11 @@ func TestDamageThatIsTrimmedDuringABackupFailsOnlyThatBackup(t *testing.T) {
 	p := snapshotOf(t, s)
 	flipText(t, segmentFiles(t, dir, sharedFolder), m.text(20))
 	must(t, s.Do(m.trim(50)))
-	if drain(p) == nil {
+	if readAndDiscard(p) == nil {
 		t.Error("a damaged batch was backed up as a live one")
 	}
 	p.Close()
-	must(t, drain(snapshotOf(t, s)))
+	must(t, readAndDiscard(snapshotOf(t, s)))
 }
 
 func TestASlowBackupKeepsNeitherSharedSegmentsNorLaterBatches(t *testing.T) {
@@ -177,7 +177,7 @@ func TestASlowBackupKeepsNeitherSharedSegmentsNorLaterBatches(t *testing.T) {
 	m := newModelLog(t, s, "a")
 	round := func() {
 		m.fill(t, s, 500)
-		must(t, s.DrainForTest())
+		must(t, s.EvictSharedForTest())
 		must(t, s.Do(m.trim(len(m.batches)-100)))
 		reclaimAll(t, s)
 	}

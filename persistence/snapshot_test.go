@@ -46,7 +46,7 @@ func restoreFrom(t *testing.T, source *encryption.Cipher, p *persistence.Snapsho
 	return s
 }
 
-func drain(p *persistence.Snapshot) error {
+func readAndDiscard(p *persistence.Snapshot) error {
 	if err := p.Keys(func([]persistence.KV) error { return nil }); err != nil {
 		return err
 	}
@@ -102,14 +102,14 @@ func TestSnapshotSurvivesTrimCompactionAndDeletion(t *testing.T) {
 	}
 }
 
-// The writer stores a key only after the lazy log has acknowledged the matching batch, as a
+// The writer stores a key only after the interval log has acknowledged the matching batch, as a
 // transaction commits only after its records.
-func TestSnapshotOfLazyLogHoldsAllThatWasAcknowledged(t *testing.T) {
+func TestSnapshotOfIntervalLogHoldsAllThatWasAcknowledged(t *testing.T) {
 	tier.Slow(t)
 	s := open(t, t.TempDir(), tinySegments)
 	defer closeStore(t, s)
-	lazy := persistence.LogOptions{Flush: persistence.Interval(time.Hour)}
-	l, key := openLog(t, s, "lazy", lazy), persistence.NodeKey("acknowledged")
+	interval := persistence.LogOptions{Flush: persistence.Interval(time.Hour)}
+	l, key := openLog(t, s, "interval", interval), persistence.NodeKey("acknowledged")
 	for n := range 10 {
 		submit(t, s, appendOf(l, n, mixedSize(n), 1))
 	}
@@ -130,7 +130,7 @@ func TestSnapshotOfLazyLogHoldsAllThatWasAcknowledged(t *testing.T) {
 	} else if ok {
 		acknowledged = max(acknowledged, record.Offset(v[0]))
 	}
-	got := openLog(t, restored, "lazy", lazy)
+	got := openLog(t, restored, "interval", interval)
 	if got.Next() < acknowledged {
 		t.Errorf("the restored log ends at %d, want %d or more", got.Next(), acknowledged)
 	}
@@ -180,7 +180,7 @@ func TestSnapshotReportsADamagedOrMissingSegment(t *testing.T) {
 				t.Fatal(err)
 			}
 			var damaged *persistence.ErrDamaged
-			if err := drain(snapshotOf(t, s)); !errors.As(err, &damaged) {
+			if err := readAndDiscard(snapshotOf(t, s)); !errors.As(err, &damaged) {
 				t.Errorf("got %v, want *ErrDamaged", err)
 			}
 		})
@@ -196,7 +196,7 @@ func TestOneSnapshotAtATimeAndNoneAfterClose(t *testing.T) {
 	first.Close()
 	second := snapshotOf(t, s)
 	closeStore(t, s)
-	if err := drain(second); !errors.Is(err, persistence.ErrClosed) {
+	if err := readAndDiscard(second); !errors.Is(err, persistence.ErrClosed) {
 		t.Errorf("a snapshot of a closed store: got %v, want ErrClosed", err)
 	}
 }

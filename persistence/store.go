@@ -105,12 +105,12 @@ func (s *Store) shut(failed error) error {
 	if err == nil {
 		err = s.kv.Close()
 	}
-	clean := err == nil && failed == nil && !s.health.Doubted.Load()
-	if clean && cmp.Or(partsOf(s.catalogue, (*Log).Offline)...) != nil { // the next start must examine those
+	clean := err == nil && failed == nil && !s.health.SawDamage.Load()
+	if clean && cmp.Or(mapLogs(s.catalogue, (*Log).Offline)...) != nil { // the next start must examine those
 		clean, err = false, s.witness.NoteFlushed()
 	}
 	if clean {
-		err = s.dir.WriteSums(partsOf(s.catalogue, func(l *Log) datadir.Ended {
+		err = s.dir.WriteSums(mapLogs(s.catalogue, func(l *Log) datadir.Ended {
 			return datadir.Ended{GID: l.index.GID, Next: l.Next(), Name: l.index.Name}
 		}))
 	}

@@ -34,18 +34,18 @@ func (t *txn) run(items []item) error {
 		return nil
 	}
 	defer t.c.health.Latency.End(t.c.health.Latency.Begin())
-	cut, err := t.cut(&items[0])
-	if health.IsDamage(err) && items[0].cut().Log.Placement.Verify() != nil || errors.Is(err, ErrOffline) {
+	truncation, err := t.prepareTruncation(&items[0])
+	if health.IsDamage(err) && items[0].truncation().Log.Placement.Verify() != nil || errors.Is(err, ErrOffline) {
 		t.c.dropOffline(items) // the truncation had to read from that disk
-		cut, err = writes.Changes{}, nil
+		truncation, err = writes.Changes{}, nil
 	}
 	if err == nil {
-		err = t.commit(cut, items)
+		err = t.commit(truncation, items)
 	}
 	if err != nil {
 		return fmt.Errorf("commit: %w", err)
 	}
-	if c := items[0].cut(); c != nil {
+	if c := items[0].truncation(); c != nil {
 		c.Committed()
 	}
 	for i := range items {
@@ -59,15 +59,15 @@ func (t *txn) run(items []item) error {
 }
 
 // commit brings a truncation's changes to disk, and items after them, in one transaction.
-func (t *txn) commit(cut writes.Changes, items []item) error {
+func (t *txn) commit(truncation writes.Changes, items []item) error {
 	if err := t.db.Begin(t.c.kv); err != nil {
 		return err
 	}
 	defer t.db.Discard()
-	for _, k := range cut.Deletes {
+	for _, k := range truncation.Deletes {
 		t.db.Delete(k)
 	}
-	for _, kv := range cut.Sets {
+	for _, kv := range truncation.Sets {
 		t.db.Set(kv.Key, kv.Value)
 	}
 	for i := range items {

@@ -7,13 +7,13 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/writes"
 )
 
-// cutKeysNormal is how many entries go with the transaction that adds their successor.
+// truncateKeysNormal is how many entries go with the transaction that adds their successor.
 // Of a longer suffix the end goes first: a log that is shorter meanwhile is one
 // that raft knows how to go on from, since a leader has refused what it lacks.
-const cutKeysNormal = 2000
+const truncateKeysNormal = 2000
 
-// checkCut says why the append a, number n of its write, may not cut its log.
-func (q *writeQueue) checkCut(a *Append, n int) error {
+// checkTruncation says why the append a, number n of its write, may not truncate its log.
+func (q *writeQueue) checkTruncation(a *Append, n int) error {
 	l := a.Log
 	switch {
 	case a.Index == 0 || n > 0:
@@ -28,14 +28,17 @@ func (q *writeQueue) checkCut(a *Append, n int) error {
 	return nil
 }
 
-func (w *Write) cuts() bool { return len(w.Appends) > 0 && (w.Appends[0].Cut || w.Appends[0].Anew) }
+func (w *Write) truncates() bool {
+	return len(w.Appends) > 0 && (w.Appends[0].Cut || w.Appends[0].Anew)
+}
 
 func (w *Write) resets() bool { return len(w.Appends) > 0 && w.Appends[0].Anew }
 
-// cut is the entry that cuts its log, if it is the first of a transaction's.
-func (it *item) cut() (e *index.Truncation) {
+// truncation returns the truncation that the item's first entry makes, or nil. Only a transaction's
+// first item can have one.
+func (it *item) truncation() (e *index.Truncation) {
 	switch {
-	case it.w != nil && it.w.err == nil && it.w.cuts():
+	case it.w != nil && it.w.err == nil && it.w.truncates():
 		a := &it.w.Appends[0]
 		return &index.Truncation{Log: a.Log.index, Index: a.Index, Base: a.Base, Reset: a.Anew}
 	case it.b != nil && len(it.b.entries) > 0 && it.b.entries[0].Cut:
@@ -45,22 +48,22 @@ func (it *item) cut() (e *index.Truncation) {
 	return nil
 }
 
-// cut prepares the transaction that begins with it. If that cuts a log, the changes that take
-// the losers away are returned.
-func (t *txn) cut(it *item) (writes.Changes, error) {
-	c := it.cut()
+// prepareTruncation prepares the transaction that begins with it. If that truncates a log, it
+// returns the changes that delete the replaced entries.
+func (t *txn) prepareTruncation(it *item) (writes.Changes, error) {
+	c := it.truncation()
 	if c == nil {
 		return writes.Changes{}, nil
 	}
 	if it.w != nil {
 		it.w.cutting = true
-		c.Log.Cuts.HoldReaders()
+		c.Log.Truncations.HoldReaders()
 	}
 	return c.Prepare(t.c.cutKeys, func(end writes.Changes) error { return t.commit(end, nil) })
 }
 
-// cutOver says that readers find the log whole again.
-func (w *Write) cutOver() {
+// endTruncation says that readers find the log whole again.
+func (w *Write) endTruncation() {
 	if w.cutting {
 		w.cutting = false
 		w.Appends[0].Log.index.ReleaseReaders()

@@ -49,7 +49,7 @@ func (l *Log) Unused() record.Offset {
 	if gap, _, _ := l.Get(keys.Gap(l.index.GID)); len(gap) == 8 { // after an error, the wider gap is safe
 		return l.Next() + record.Offset(binary.BigEndian.Uint64(gap))
 	}
-	return max(l.Next(), record.Offset(l.queue.highBefore)) + recovery.DoubtSkip
+	return max(l.Next(), record.Offset(l.queue.highBefore)) + recovery.GapAfterLoss
 }
 
 // DoubtAll implements Store.DoubtAll.

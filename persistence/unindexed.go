@@ -129,7 +129,7 @@ func (u *unindexed) committed() {
 
 func (it *item) scope() indexScope {
 	switch {
-	case it.cut() != nil:
+	case it.truncation() != nil:
 		return indexAll
 	case it.commits():
 		return indexOwn

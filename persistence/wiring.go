@@ -21,13 +21,13 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/space"
 )
 
-// newStore connects the parts. What one needs of a part that is built on it, it gets as a function.
+// newStore connects the components. What one needs of another that is built on it, it gets as a function.
 // Nothing runs and no file is open until open.
 func newStore(path string, o Options) *Store {
 	o = o.withDefaults()
 	ctx, stop := context.WithCancel(context.Background())
 	s := &Store{opt: &o, dir: datadir.New(path, o.forDir()), health: health.New(o.Fatal), stopBackground: stop, stopReadmitting: func() {}}
-	s.dir.ScanLogs = func() []Doubt { return segscan.DoubtLogs(s.dir) }
+	s.dir.ScanLogs = func() []Doubt { return segscan.PossibleLosses(s.dir) }
 	s.kv = badgerdb.New(s.dir, s.health)
 	s.space = space.New(space.Env{
 		Dir: path, Log: o.Log, Health: s.health, Stat: space.Statfs,
@@ -42,9 +42,9 @@ func newStore(path string, o Options) *Store {
 		byGID:     func(gid uint32) *Log { return s.catalogue.byGID(gid) },
 		crowded:   func() bool { return s.purger.Crowded.Load() },
 		committed: func(bytes int) { s.purger.Committed(bytes) },
-		backlog:   func() sharedlog.Backlog { return s.packer.Drainer.Backlog() },
-		shared:    func() { s.packer.Drainer.Written() },
-		paced:     func() { s.packer.Drainer.Hurry() },
+		backlog:   func() sharedlog.Backlog { return s.packer.Evictor.Backlog() },
+		shared:    func() { s.packer.Evictor.Written() },
+		paced:     func() { s.packer.Evictor.Hurry() },
 	})
 	s.purger = purge.New(ctx, purge.Env{
 		Dir: s.dir, KV: s.kv, Queue: s.queue, Health: s.health, Space: s.space,
@@ -54,7 +54,7 @@ func newStore(path string, o Options) *Store {
 	s.tender = reclaim.New(ctx, s.dir, s.kv, s.purger)
 	s.packer = packer.New(ctx, packer.Env{
 		Dir: s.dir, KV: s.kv, Queue: s.queue, Space: s.space, Purger: s.purger, Erase: s.tender.Forget,
-		Logs: func() []*packer.Log { return partsOf(s.catalogue, func(l *Log) *packer.Log { return l.packing }) },
+		Logs: func() []*packer.Log { return mapLogs(s.catalogue, func(l *Log) *packer.Log { return l.packing }) },
 	})
 	s.catalogue = &catalogue{
 		opt: s.opt, kv: s.kv, queue: s.queue, checkpoint: s.witness, reclaimer: s.tender, attach: s.newLog,

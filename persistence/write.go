@@ -198,7 +198,7 @@ func (q *writeQueue) check(w *Write) error {
 		w.size += layout.EntryBytes
 		inline += len(a.Payload)
 		if a.Cut || a.Anew {
-			if err := q.checkCut(a, i); err != nil {
+			if err := q.checkTruncation(a, i); err != nil {
 				return err
 			}
 			w.size += q.committer.cutKeys * layout.ChangeBytes

@@ -107,9 +107,9 @@ func (v *validator) hbase(a *Agent, c *Component) {
 		f := v.add("SL0590", Warning, c.place("enableWal"), 0, "%s: without the write-ahead log, a crash of a region server loses rows that it has acknowledged", who)
 		f.Hint, f.Flume = "remove enableWal", "lose them too"
 	}
-	for _, part := range Parts(c.Kind, c.Settings.Values()) {
-		suffix := strings.TrimSpace(part.Values["suffix"].Text)
-		if part.Kind != nil && part.Kind.Name == "simple" && (suffix == "nano" || suffix == "timestamp" && a.Compat) {
+	for _, nested := range Parts(c.Kind, c.Settings.Values()) {
+		suffix := strings.TrimSpace(nested.Values["suffix"].Text)
+		if nested.Kind != nil && nested.Kind.Name == "simple" && (suffix == "nano" || suffix == "timestamp" && a.Compat) {
 			f := v.add("SL0590", Warning, c.place("serializer.suffix"), 0, "%s: with the suffix %s, events of the same instant can overwrite each other's rows", who, suffix)
 			f.Hint, f.Flume = "use the suffix uuid", "overwrite them too"
 		}

@@ -172,17 +172,17 @@ func sourceInput(source *Component, channel string) (in kafkaInput, reaches bool
 	header := s.String("topicHeader")
 	named := s.Bool("setTopicHeader") && !s.Has("header."+header)
 	in.steered = !named && (s.Has("interceptors") || len(s.Keys("header.")) > 0 || s.Bool("useFlumeEventFormat"))
-	for _, part := range Parts(source.Kind, s.Values()) {
-		own := NewSettings(part.Kind, part.Name, part.Values)
+	for _, nested := range Parts(source.Kind, s.Values()) {
+		own := NewSettings(nested.Kind, nested.Name, nested.Values)
 		switch {
-		case part.Property.Category == kinds.Interceptor && mayChangeHeader(own, header):
+		case nested.Property.Category == kinds.Interceptor && mayChangeHeader(own, header):
 			named, in.steered = false, true
-		case part.Property.Category == kinds.Interceptor:
-			in.steered = in.steered || !slices.Contains(stampers, part.Kind.Name)
-		case part.Kind != nil && part.Kind.Name == "multiplexing" && !maySelect(source, own, header, channel):
+		case nested.Property.Category == kinds.Interceptor:
+			in.steered = in.steered || !slices.Contains(stampers, nested.Kind.Name)
+		case nested.Kind != nil && nested.Kind.Name == "multiplexing" && !maySelect(source, own, header, channel):
 			return in, false
-		case part.Property.Category == kinds.Selector:
-			in.steered = in.steered || part.Kind == nil || part.Kind.Name != "replicating"
+		case nested.Property.Category == kinds.Selector:
+			in.steered = in.steered || nested.Kind == nil || nested.Kind.Name != "replicating"
 		}
 	}
 	if named {

@@ -24,23 +24,23 @@ type Edit struct {
 	NewIsDefault bool `json:"newIsDefault,omitempty"`
 }
 
-// componentEdits lists what differs between two forms of the component at part.
-func componentEdits(part string, a, b *Component) []Edit {
+// componentEdits lists what differs between two forms of the component at path.
+func componentEdits(path string, a, b *Component) []Edit {
 	var all []Edit
 	if sameKind(a.Kind, b.Kind) {
-		all = settingEdits(part, a.Kind, a.Settings, b.Settings)
+		all = settingEdits(path, a.Kind, a.Settings, b.Settings)
 	} else if a.Kind != nil && b.Kind != nil {
-		all = []Edit{{Part: part, Property: "type", Old: a.Kind.Name, New: b.Kind.Name}}
+		all = []Edit{{Part: path, Property: "type", Old: a.Kind.Name, New: b.Kind.Name}}
 	}
 	if !slices.Equal(a.Channels, b.Channels) {
-		all = append(all, Edit{Part: part, Property: "channels", Old: strings.Join(a.Channels, " "), New: strings.Join(b.Channels, " ")})
+		all = append(all, Edit{Part: path, Property: "channels", Old: strings.Join(a.Channels, " "), New: strings.Join(b.Channels, " ")})
 	}
 	return all
 }
 
-func settingEdits(part string, kind *kinds.Kind, a, b Settings) (all []Edit) {
+func settingEdits(path string, kind *kinds.Kind, a, b Settings) (all []Edit) {
 	for _, name := range changedProperties(kind, a, b) {
-		e := Edit{Part: part, Property: name}
+		e := Edit{Part: path, Property: name}
 		e.Old, e.OldIsDefault = shownSetting(a, name)
 		e.New, e.NewIsDefault = shownSetting(b, name)
 		all = append(all, e)

@@ -43,8 +43,8 @@ type Split struct {
 	reader, other groupReader
 }
 
-// Part is the Change.Part of the reader.
-func (s Split) Part() string {
+// ReaderPath is the Change.Part of the reader.
+func (s Split) ReaderPath() string {
 	return Change{Agent: s.reader.agent.Name, Category: s.reader.Kind.Category, Name: s.reader.Name}.Part()
 }
 

@@ -64,7 +64,7 @@ func (v *validator) refusedClass(who string, set *kinds.Set, category kinds.Cate
 	return true
 }
 
-// java tells where the class of a Java component or part comes from.
+// java tells where the class of a Java component, or of one nested in it, comes from.
 func (v *validator) java(who string, kind *kinds.Kind, typ Value, values map[string]Value) {
 	class, ok := javaclass.Of(kind)
 	if !ok {
@@ -99,9 +99,9 @@ func DelegateToFlume(kind *kinds.Kind, values map[string]Value) string {
 		}
 	}
 	if kind != nil {
-		for _, part := range Parts(kind, values) {
-			if part.Property.Category == kinds.Interceptor {
-				delegate(part.Name, part.Kind, part.Values)
+		for _, nested := range Parts(kind, values) {
+			if nested.Property.Category == kinds.Interceptor {
+				delegate(nested.Name, nested.Kind, nested.Values)
 			}
 		}
 		delegate("type", kind, values)
@@ -112,9 +112,9 @@ func DelegateToFlume(kind *kinds.Kind, values map[string]Value) string {
 // needsFlume returns the property for which the built-in kind k will not do, or "".
 // Classes that are not on the class path do not count: k's own checks report them.
 func needsFlume(k *kinds.Kind, values map[string]Value) string {
-	for _, part := range Parts(k, values) {
-		if _, java := javaclass.Of(part.Kind); java && javaclass.NeedsItsComponent(part.Property.Category) {
-			return part.Name
+	for _, nested := range Parts(k, values) {
+		if _, java := javaclass.Of(nested.Kind); java && javaclass.NeedsItsComponent(nested.Property.Category) {
+			return nested.Name
 		}
 	}
 	if k.Category == kinds.Source && k.Name == "sql" {

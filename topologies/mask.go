@@ -7,7 +7,7 @@ import (
 )
 
 // MaskFile returns a properties or YAML file with the same number of lines, and *** in the place
-// of the secrets that it can recognise. Very long lines are cut.
+// of the secrets that it can recognise. Very long lines are truncated.
 func MaskFile(text string) string { return maskLines(text, redact.Source.Line) }
 
 // MaskForDigest returns a property as a stored digest may have it: without the secrets that

@@ -57,7 +57,7 @@ type Env struct {
 	// Account, unless nil, is called while Status has the final counts of a component that
 	// stops, and again when it is gone, before another takes its name.
 	Account func(status func() Status)
-	// Lost, if set, is told of the events that Apply, Remove, Handover and Abort lose,
+	// Lost, if set, is told of the events that Apply, Remove, StopForRename and Abort lose,
 	// or move from a memory channel to the dead letters.
 	Lost func(error)
 	// Pauses, unless nil, carries pauses to the node that runs the agent next.

@@ -108,8 +108,8 @@ type Identified struct {
 }
 
 // HasRun reports whether the component with this topologies.Change.Part continues one that has run here.
-func (t Identified) HasRun(part string) bool {
-	_, found := t.from[part]
+func (t Identified) HasRun(component string) bool {
+	_, found := t.from[component]
 	return found
 }
 

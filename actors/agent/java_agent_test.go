@@ -92,7 +92,9 @@ func (r *running) rolled() (text string) {
 	return text
 }
 
-func (r *running) part(path string) supervise.Part { return r.node.Tree.Parts("agent/a/" + path)[0] }
+func (r *running) actorStatus(path string) supervise.Part {
+	return r.node.Tree.Parts("agent/a/" + path)[0]
+}
 
 // numbers waits until the files hold each number below n, and returns how many are there twice.
 func (r *running) numbers(n int, files ...string) (repeats int) {
@@ -142,7 +144,7 @@ func TestBatchesSentAheadOfAFailureArriveOnceAndInOrder(t *testing.T) {
 			if s := r.Report.Status(); s.Ledger.Unaccounted != 0 || s.Sources[0].Dropped["interceptor i"] != 1 {
 				t.Errorf("the ledger is %+v, with %v dropped", s.Ledger, s.Sources[0].Dropped)
 			}
-			if p := r.part("source/r"); !strings.Contains(p.Stack, "Plugins.misbehave") || p.Restarts != restarts {
+			if p := r.actorStatus("source/r"); !strings.Contains(p.Stack, "Plugins.misbehave") || p.Restarts != restarts {
 				t.Errorf("the actor shows %+v", p)
 			}
 		})
@@ -163,7 +165,7 @@ func TestAnExceptionDoesNotStopASourceThatCannotReadAgain(t *testing.T) {
 	if text := string(letters); err != nil || !strings.Contains(text, "java_exception") || !strings.Contains(text, "no access with ***") {
 		t.Errorf("the dead letters are %s, %v", text, err)
 	}
-	if p := r.part("source/r"); !strings.Contains(p.Stack, "Plugins.misbehave") {
+	if p := r.actorStatus("source/r"); !strings.Contains(p.Stack, "Plugins.misbehave") {
 		t.Errorf("the actor shows %+v", p)
 	}
 }
@@ -228,7 +230,7 @@ func TestAFailingSinkLosesNothing(t *testing.T) {
 			if repeats := r.numbers(750, "k"); repeats > 100*want.restarts {
 				t.Errorf("%d events were delivered twice", repeats)
 			}
-			p := r.part("sink/k")
+			p := r.actorStatus("sink/k")
 			if !strings.Contains(p.Reason, want.reason) || p.Restarts != want.restarts || p.State != supervise.Running || fault != "rollback" && !strings.Contains(p.Stack, "Plugins.misbehave") {
 				t.Errorf("the actor shows %+v", p)
 			}
@@ -257,7 +259,7 @@ func TestASinkOfATopicChannelLosesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := runAgentIn(t, fake.ListenAddrs()[0], writer+"sources=none channels.c.type=topic channels.c.topic=orders sinks.k.size=170 sinks.k.faultAt=600 sinks.k.fault=throw")
-	if repeats, p := r.numbers(750, "k"), r.part("sink/k"); repeats >= 100 || !strings.Contains(p.Stack, "Plugins.misbehave") {
+	if repeats, p := r.numbers(750, "k"), r.actorStatus("sink/k"); repeats >= 100 || !strings.Contains(p.Stack, "Plugins.misbehave") {
 		t.Errorf("%d repeats, and the actor shows %+v", repeats, p)
 	}
 }
@@ -319,7 +321,7 @@ func TestAPollableSource(t *testing.T) {
 	}
 	r.arm("r")
 	eventually(t, "the new JVM has counted again", func() bool { return r.numbers(40, "k") == 40 })
-	if p := r.part("source/r"); !strings.Contains(p.Reason, "hangs") || !strings.Contains(p.Stack, "Plugins$Counter.process") || p.Restarts != 1 {
+	if p := r.actorStatus("source/r"); !strings.Contains(p.Reason, "hangs") || !strings.Contains(p.Stack, "Plugins$Counter.process") || p.Restarts != 1 {
 		t.Errorf("the actor shows %+v", p)
 	}
 }

@@ -13,7 +13,7 @@ func TestALeavingAgentReadsUntilItHasCaughtUp(t *testing.T) {
 		source func(s *SourceStatus, at time.Duration)
 		want   time.Duration
 	}{
-		"quiet":         {func(*SourceStatus, time.Duration) {}, noticeTime},
+		"idle":          {func(*SourceStatus, time.Duration) {}, noticeTime},
 		"failing":       {func(s *SourceStatus, _ time.Duration) { s.State, s.Files = Backoff, nil }, 0},
 		"it is retried": {func(s *SourceStatus, _ time.Duration) { s.Kind, s.State, s.Files = "taildir", Backoff, nil }, noticeTime},
 		"one file is unreadable": {func(s *SourceStatus, at time.Duration) {

@@ -166,7 +166,7 @@ func (st *stopper) moveToDeadLetters(from channel.Ref, batch int) (moved int, er
 	for _, s := range slices.Backward(st.running.definition.Sinks) {
 		if slices.Contains(s.Channels, from.Name()) {
 			owner = s
-			from.Taker(s.Name).Close() // a sink that hangs still has its leases
+			from.Taker(s.Name).Close() // a sink that hangs still holds the batches that it has taken
 		}
 	}
 	taker := from.Taker("dead letters")
@@ -174,27 +174,27 @@ func (st *stopper) moveToDeadLetters(from channel.Ref, batch int) (moved int, er
 	asker := ask.NewAsker(st.env.Tree.System())
 	defer asker.Close()
 	for {
-		lease, err := taker.Take(batch)
-		if lease == nil {
+		taken, err := taker.Take(batch)
+		if taken == nil {
 			return moved, err
 		}
-		if err := st.writeLetters(&owner, lease); err != nil {
+		if err := st.writeLetters(&owner, taken); err != nil {
 			return moved, err
 		}
-		moved += lease.Records
-		commit := &channel.Commit{Life: lease.Life, Leases: []uint64{lease.ID}, Dead: lease.Records}
+		moved += taken.Records
+		commit := &channel.Commit{Life: taken.Life, Leases: []uint64{taken.ID}, Dead: taken.Records}
 		if err := from.Commit(taker.Alive(), asker, commit); err != nil {
 			return moved, err
 		}
 	}
 }
 
-// writeLetters releases lease, and returns nil once its events are on disk in the queue of sink.
-func (st *stopper) writeLetters(sink *topologies.Component, lease *channel.Lease) error {
-	defer lease.Release()
+// writeLetters releases taken, and returns nil once its events are on disk in the queue of sink.
+func (st *stopper) writeLetters(sink *topologies.Component, taken *channel.Lease) error {
+	defer taken.Release()
 	queue := st.env.DeadLetters.InFile(deadletter.Name{Agent: st.env.stateName(), Component: sink.StateName()})
 	var letters []deadletter.Letter
-	for _, v := range lease.Views {
+	for _, v := range taken.Views {
 		for i := range v.Count {
 			letters = append(letters, deadletter.New(deadletter.Origin{Sink: sink.Name}, v.Slab, v.First+i, deadletterfile.CodeStopped, "its memory channel stopped"))
 		}

@@ -11,9 +11,9 @@ import (
 	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
-// reasonOf is why the part called name is not working, or "".
+// reasonOf is why the component called name is not working, or "".
 func reasonOf(g *agent.Agent, name string) string {
-	for _, p := range partsOf(g.Report.Status()) {
+	for _, p := range componentsOf(g.Report.Status()) {
 		if p.Name == name && p.State != agent.Running && p.State != agent.Done {
 			return string(p.State) + ": " + p.Reason
 		}
@@ -53,7 +53,7 @@ func TestAComponentThatCannotWorkSaysSoFromItsStart(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	for _, c := range []struct{ part, conf, want string }{
+	for _, c := range []struct{ component, conf, want string }{
 		{"r", "@type=netcat @bind=127.0.0.1 @port=PORT", "in use"},
 		{"r", "@type=http @bind=127.0.0.1 @port=PORT", "in use"},
 		{"r", "@type=multiport_syslogtcp @host=127.0.0.1 @ports=0,PORT", "in use"},
@@ -66,8 +66,8 @@ func TestAComponentThatCannotWorkSaysSoFromItsStart(t *testing.T) {
 		{"k", "@type=avro @hostname=127.0.0.1 @port=" + closedPort(t), "connect"},
 		{"k", "@type=thrift @hostname=127.0.0.1 @port=" + closedPort(t), "connect"},
 	} {
-		g := w.run(strings.ReplaceAll(c.conf, "@", map[string]string{"r": "sources.r.", "k": "sinks.k."}[c.part]))
-		if got := reasonOf(g, c.part); !strings.Contains(got, c.want) {
+		g := w.run(strings.ReplaceAll(c.conf, "@", map[string]string{"r": "sources.r.", "k": "sinks.k."}[c.component]))
+		if got := reasonOf(g, c.component); !strings.Contains(got, c.want) {
 			t.Errorf("%s: its state is %q, want a reason with %q", c.conf, got, c.want)
 		}
 		w.stop(g)
@@ -87,7 +87,7 @@ func TestACommandThatFailsIsNotReady(t *testing.T) {
 func TestReadinessFollowsADirectoryThatGoesAndComesBack(t *testing.T) {
 	tier.Long(t)
 	w := newWalk(t)
-	for _, c := range []struct{ part, conf string }{
+	for _, c := range []struct{ component, conf string }{
 		{"r", "sources.r.type=taildir sources.r.filegroups=g sources.r.filegroups.g=THERE/a sources.r.positionFile=DIR/p sources.r.maxBackoffSleep=10"},
 		{"r", "sources.r.type=spooldir sources.r.spoolDir=THERE sources.r.pollDelay=10"},
 		{"k", "sinks.k.type=file_roll sinks.k.sink.directory=THERE"},
@@ -95,17 +95,17 @@ func TestReadinessFollowsADirectoryThatGoesAndComesBack(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "d")
 		mkdir(t, dir)
 		g := w.run(strings.ReplaceAll(c.conf, "THERE", dir))
-		if got := reasonOf(g, c.part); got != "" {
+		if got := reasonOf(g, c.component); got != "" {
 			t.Errorf("%s: with its directory it is %s", c.conf, got)
 		}
 		if err := os.Rename(dir, dir+".away"); err != nil {
 			t.Fatal(err)
 		}
-		w.node.Until(c.conf+" misses its directory", func() bool { return strings.Contains(reasonOf(g, c.part), "does not exist") })
+		w.node.Until(c.conf+" misses its directory", func() bool { return strings.Contains(reasonOf(g, c.component), "does not exist") })
 		if err := os.Rename(dir+".away", dir); err != nil {
 			t.Fatal(err)
 		}
-		w.node.Until(c.conf+" works again", func() bool { return reasonOf(g, c.part) == "" })
+		w.node.Until(c.conf+" works again", func() bool { return reasonOf(g, c.component) == "" })
 		w.stop(g)
 	}
 }

@@ -142,7 +142,7 @@ func TestASinkThatUsesUpTheDrainLeavesOthersTimeToStop(t *testing.T) {
 				g.Drain(ctx, grace, true)
 				g.Stop(ctx)
 				if strings.Contains(log.String(), "did not stop in time") || letters(t, n, "k1") != 500 {
-					t.Errorf("want 500 dead letters, and no sink blamed; got %d and:\n%s", letters(t, n, "k1"), &log)
+					t.Errorf("want 500 dead letters, and no error of a sink; got %d and:\n%s", letters(t, n, "k1"), &log)
 				}
 			})
 		})

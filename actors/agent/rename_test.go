@@ -42,7 +42,7 @@ func (r *renamer) run(a *topologies.Agent) {
 		err = r.Apply(r.t.Context(), &claimed.Agents[0])
 	default:
 		if r.Agent != nil {
-			r.Handover(r.t.Context())
+			r.StopForRename(r.t.Context())
 		}
 		r.Agent, err = agent.Start(r.t.Context(), agent.Env{
 			Kinds: builtIn,

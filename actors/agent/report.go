@@ -28,7 +28,7 @@ type Reporter struct {
 	staging *staging
 	started time.Time
 
-	renaming bool // see Agent.Handover
+	renaming bool // see Agent.StopForRename
 	// leftovers stand for channels and row files that have no running component. The events that they
 	// hold or have lost keep their place in the ledger.
 	leftovers []ChannelStatus

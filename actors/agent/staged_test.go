@@ -112,16 +112,16 @@ func TestAnAgentThatEndsUploadsItsOpenFile(t *testing.T) {
 
 func TestEventsOfADamagedStagingFileAreLostAndNotDelivered(t *testing.T) {
 	tier.Slow(t)
-	cut := func(path string) error { return os.Truncate(path, 10) }
+	truncate := func(path string) error { return os.Truncate(path, 10) }
 	for name, c := range map[string]struct {
 		damage          func(string) error
 		stopped, outage bool
 	}{
-		"deleted":               {damage: os.Remove},
-		"cut short":             {damage: cut},
-		"deleted in an outage":  {damage: os.Remove, outage: true},
-		"deleted while stopped": {damage: os.Remove, stopped: true},
-		"cut while stopped":     {damage: cut, stopped: true},
+		"deleted":                 {damage: os.Remove},
+		"truncated":               {damage: truncate},
+		"deleted in an outage":    {damage: os.Remove, outage: true},
+		"deleted while stopped":   {damage: os.Remove, stopped: true},
+		"truncated while stopped": {damage: truncate, stopped: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if name != "deleted" {

@@ -38,8 +38,8 @@ func (g *Agent) Drain(ctx, grace context.Context, alone bool) (serving bool) {
 	return g.stopper.drain(ctx, grace, alone)
 }
 
-// Handover is Stop for an agent that starts again under another name, with its state.
-func (g *Agent) Handover(ctx context.Context) {
+// StopForRename is Stop for an agent that starts again under another name, with its state.
+func (g *Agent) StopForRename(ctx context.Context) {
 	g.Report.markRenaming()
 	g.stopInTime(ctx)
 	g.env.reportLoss(g.Report.LeftBehind())

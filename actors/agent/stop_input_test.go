@@ -320,7 +320,7 @@ func TestASenderThatNeverStopsIsCutOffBetweenLines(t *testing.T) {
 	}
 	for line := range bytes.Lines(text) {
 		if body := deadletter.Decode(line).Body; !bytes.HasSuffix(body, []byte("END")) {
-			t.Fatalf("an event is cut after %d bytes", len(body))
+			t.Fatalf("an event is truncated after %d bytes", len(body))
 		}
 	}
 }

@@ -298,7 +298,7 @@ func (w *walk) try(what string, conf map[string]string) bool {
 	defer w.stop(g)
 	w.node.Until(what, func() bool {
 		s := g.Report.Status()
-		for _, p := range partsOf(s) {
+		for _, p := range componentsOf(s) {
 			if p.State != agent.Running && p.State != agent.Done && (!remote || !strings.HasPrefix(p.Reason, "connecting")) {
 				w.t.Errorf("%s validates, and %s is %s: %.200s", what, p.Name, p.State, p.Reason)
 				return true
@@ -309,15 +309,15 @@ func (w *walk) try(what string, conf map[string]string) bool {
 	return true
 }
 
-func partsOf(s agent.Status) (parts []agent.Part) {
+func componentsOf(s agent.Status) (components []agent.Part) {
 	for _, p := range s.Sources {
-		parts = append(parts, p.Part)
+		components = append(components, p.Part)
 	}
 	for _, p := range s.Channels {
-		parts = append(parts, p.Part)
+		components = append(components, p.Part)
 	}
 	for _, p := range s.Sinks {
-		parts = append(parts, p.Part)
+		components = append(components, p.Part)
 	}
-	return parts
+	return components
 }

@@ -55,7 +55,7 @@ func (p *Peer) Receive(ctx actor.Context) {
 	case Append:
 		p.b.Appender.appendFor(m, func(r Appended) { reply(r) })
 	case Fed:
-		p.b.Appender.fedFor(m, func(r FedTo) { reply(r) })
+		p.b.Appender.lastSequence(m, func(r FedTo) { reply(r) })
 	case AddToTxn:
 		p.b.Coordination.addFor(m, func(r AddedToTxn) { reply(r) })
 	case Coordinate:

@@ -243,8 +243,8 @@ type target struct {
 
 func (t target) Append(a partition.Append) { t.ap.appendAt(t.node, t.epoch, t.id, a) }
 
-func (t target) Fed(ctx context.Context, feeder int64) (int64, error) {
-	m, err := askInOrder[FedTo](ctx, t.ap, t.node, askAgain, func(o Order) any { return Fed{o, t.id, t.epoch, feeder} })
+func (t target) Fed(ctx context.Context, producerID int64) (int64, error) {
+	m, err := askInOrder[FedTo](ctx, t.ap, t.node, askAgain, func(o Order) any { return Fed{o, t.id, t.epoch, producerID} })
 	if err = cmp.Or(err, m.Failure.error()); err != nil {
 		return -1, err
 	}
@@ -261,7 +261,7 @@ func (t target) Config() partition.Config {
 	return partition.Defaults()
 }
 
-func (ap *Appender) fedFor(m Fed, done func(FedTo)) {
+func (ap *Appender) lastSequence(m Fed, done func(FedTo)) {
 	ref, err := ap.catalog.here(m.ID, m.Epoch)
 	if err == nil && !ap.orders.accept(m.Order, m.ID, m.Feeder) {
 		return

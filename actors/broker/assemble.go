@@ -13,7 +13,7 @@ import (
 	"github.com/sluicehq/sluice/persistence"
 )
 
-// assemble makes the parts of a broker. Each holds only parts that are made before it;
+// assemble makes the components of a broker. Each holds only those that are made before it;
 // the few that must reach a later one get its wake-up channel or one function.
 func assemble(env Env, restored persistence.Restored) *Broker {
 	e := &nodeEnv{Env: env}
@@ -82,8 +82,8 @@ func assemble(env Env, restored persistence.Restored) *Broker {
 	return b
 }
 
-// nodeEnv is what every part of the broker has: its node's Env, and the actor to run under.
-// It does not change once the parts have started.
+// nodeEnv is what every component of the broker has: its node's Env, and the actor to run under.
+// It does not change once they have started.
 type nodeEnv struct {
 	Env
 	under spawner

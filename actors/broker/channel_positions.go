@@ -21,11 +21,11 @@ type channelPositions struct {
 	coordination *Coordination
 
 	refresher *configSync
-	latest    atomic.Pointer[channelSurvey]
+	latest    atomic.Pointer[channelScan]
 }
 
-// channelSurvey is the result of asking all coordinators once.
-type channelSurvey struct {
+// channelScan is the result of asking all coordinators once.
+type channelScan struct {
 	began     time.Time
 	positions positionsByTopic
 	err       error
@@ -66,7 +66,7 @@ func (p *channelPositions) readTo(ctx context.Context, id partition.ID, maxAge t
 // refreshBy returns the request of the refresher.
 func (p *channelPositions) refreshBy(ask func(context.Context) (positionsByTopic, error)) func(context.Context) error {
 	return func(ctx context.Context) error {
-		s := &channelSurvey{began: time.Now()}
+		s := &channelScan{began: time.Now()}
 		s.positions, s.err = ask(ctx)
 		if err := ctx.Err(); err != nil { // which is only this caller's
 			return err

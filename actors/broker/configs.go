@@ -149,7 +149,7 @@ func asMirror(config *partition.Config, object controller.Object) {
 		RolledBack bool    `json:"rolledBack"`
 	}
 	writable := len(object.Value) == 0 || json.Unmarshal(object.Value, &m) == nil && m.State == linkapi.Promoted && !m.RolledBack
-	config.Cuts = cutsOf(m.MirrorPolicy)
+	config.Cuts = hiddenRangesOf(m.MirrorPolicy)
 	if m.Rehearsal {
 		config.Delete, config.Compact = false, false
 	}
@@ -183,19 +183,19 @@ func copiedOf(p *linkapi.Promotion, ends []int64) *partition.Copied {
 	return &partition.Copied{Promoted: time.UnixMilli(p.At), Ends: ends, Retention: source.Retention}
 }
 
-func cutsOf(m linkapi.MirrorPolicy) *partition.TopicCuts {
+func hiddenRangesOf(m linkapi.MirrorPolicy) *partition.TopicHiddenRanges {
 	if len(m.Truncations) == 0 {
 		return nil
 	}
-	cuts := partition.TopicCuts{}
+	hidden := partition.TopicHiddenRanges{}
 	for index, list := range m.Truncations {
 		for _, c := range list {
 			open := map[int64]record.Offset{}
 			for producer, first := range c.Open {
 				open[producer] = record.Offset(first)
 			}
-			cuts[index] = append(cuts[index], partitionlog.Cut{From: record.Offset(c.From), To: record.Offset(c.To), Epoch: c.Epoch, Open: open})
+			hidden[index] = append(hidden[index], partitionlog.HiddenRange{From: record.Offset(c.From), To: record.Offset(c.To), Epoch: c.Epoch, Open: open})
 		}
 	}
-	return &cuts
+	return &hidden
 }

@@ -102,16 +102,16 @@ func (e *nodeEnv) guardCopiedMetadata() (waits bool, err error) {
 		return false, err
 	}
 	waits = e.Exchange != nil && state&vouched == 0
-	soleFounder := slices.Equal(e.Founders, []int32{e.Node()})
+	soleBootstrapVoter := slices.Equal(e.Founders, []int32{e.Node()})
 	log := raftLogs(store)[metadataLogName]
 	if log == nil {
-		return waits && soleFounder, nil
+		return waits && soleBootstrapVoter, nil
 	}
 	has, err := replica.Inspect(log, self)
 	switch {
 	case err != nil:
 		return false, err
-	case !slices.Equal(has.Voters, []uint64{self}) && (len(has.Voters) > 0 || !soleFounder):
+	case !slices.Equal(has.Voters, []uint64{self}) && (len(has.Voters) > 0 || !soleBootstrapVoter):
 		return false, nil
 	case waits:
 		return true, store.Do(replica.MarkRestored(log))

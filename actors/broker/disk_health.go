@@ -33,8 +33,8 @@ func (s ReplicaSet) has(id partition.ID) bool {
 	return found
 }
 
-// diskSurvey collects the replicas that are affected by this node's data disks, by name.
-type diskSurvey struct {
+// diskScan collects the replicas that are affected by this node's data disks, by name.
+type diskScan struct {
 	onDisk  map[string][]string // by directory; only for those that are full, slow or read-only
 	offline map[string][]string // by the text of the error
 	inState map[partition.DiskState][]string
@@ -45,7 +45,7 @@ type diskSurvey struct {
 func (w *Watchdog) checkDataDisks(report *HealthReport) {
 	disks := w.disks.dataDisks()
 	locate := slices.ContainsFunc(disks, func(d persistence.DiskInfo) bool { return d.Full || d.Slow || d.ReadOnly })
-	s := diskSurvey{map[string][]string{}, map[string][]string{}, map[partition.DiskState][]string{}}
+	s := diskScan{map[string][]string{}, map[string][]string{}, map[partition.DiskState][]string{}}
 	w.catalog.Partitions(func(r partition.Ref) {
 		if state := r.DiskState(); state != partition.DiskWorks {
 			s.inState[state] = append(s.inState[state], r.ID().String())
@@ -64,7 +64,7 @@ func (w *Watchdog) checkDataDisks(report *HealthReport) {
 	s.describeReplicas(report)
 }
 
-func (s diskSurvey) locate(store *persistence.Store, r partition.Ref) {
+func (s diskScan) locate(store *persistence.Store, r partition.Ref) {
 	if log := store.FindLog(partition.LogName(r.TopicID(), r.ID().Index)); log != nil {
 		for _, dir := range log.DataDisks() {
 			s.onDisk[dir] = append(s.onDisk[dir], r.ID().String())
@@ -73,7 +73,7 @@ func (s diskSurvey) locate(store *persistence.Store, r partition.Ref) {
 }
 
 // describeDisks names every disk, of which a node has at most 128.
-func (s diskSurvey) describeDisks(report *HealthReport, disks []persistence.DiskInfo) {
+func (s diskScan) describeDisks(report *HealthReport, disks []persistence.DiskInfo) {
 	var problems []health.NodeProblem
 	for _, d := range disks {
 		switch {
@@ -129,7 +129,7 @@ var nextSteps = map[partition.DiskState]string{
 	partition.Refilling: "will be in sync after the refill on the other disks, which is under way",
 }
 
-func (s diskSurvey) describeReplicas(report *HealthReport) {
+func (s diskScan) describeReplicas(report *HealthReport) {
 	for _, state := range slices.Sorted(maps.Keys(s.inState)) {
 		report.Problems = append(report.Problems, health.NodeProblem{Cause: health.OfflineDisk, Text: someReplicas(s.inState[state]) + " " + nextSteps[state]})
 	}

@@ -44,7 +44,7 @@ func TestRefillsBookWhatTheyHaveYetToCopy(t *testing.T) {
 }
 
 func TestHealthNamesEveryDiskAndFewReplicas(t *testing.T) {
-	s := diskSurvey{offline: map[string][]string{}, onDisk: map[string][]string{"/full": {"a-0"}}}
+	s := diskScan{offline: map[string][]string{}, onDisk: map[string][]string{"/full": {"a-0"}}}
 	disks := []persistence.DiskInfo{{Dir: "/fine"}, {Dir: "/full", Full: true}}
 	for n := range 2 * alikeMax {
 		why := fmt.Sprintf("disk /d%d is offline", n)

@@ -256,7 +256,7 @@ func TestAMoveToAFullNodeIsRefusedAndOneUnderWayWaitsForSpace(t *testing.T) {
 	awaitHighWatermark(t, c.Nodes[3], id, 4)
 }
 
-func TestAFullLeaderDoesNotHandOverToAReplicaThatLeaves(t *testing.T) {
+func TestAFullLeaderDoesNotTransferLeadershipToAReplicaThatLeaves(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c, id := withFullNode(t, 1, 3)

@@ -51,7 +51,7 @@ type verdict int
 
 const (
 	undecided  verdict = iota
-	rejoin             // other replicas carry the partition
+	rejoin             // other replicas have the partition
 	startEmpty         // it has never moved, and no node has an entry of it
 	takeOver
 )
@@ -114,7 +114,7 @@ func (h *HeldLogs) reconcile(image *controller.Image) error {
 		if p != nil && log.verdict == undecided {
 			continue
 		}
-		released, err := h.carryOut(image, at, log.verdict, logs[at.logName()])
+		released, err := h.applyVerdict(image, at, log.verdict, logs[at.logName()])
 		if err != nil {
 			return fmt.Errorf("restored replica of %s: %w", id, err)
 		}
@@ -148,11 +148,11 @@ func (h *HeldLogs) review(image *controller.Image, state copyState) error {
 				continue // it cannot be marked, and does not vote
 			}
 			// Replicas that are all empty elect nobody. With consent, a partition goes on from the tier.
-			emptied := state&(asIs|copied) == asIs && (t.Tiered() || inStore(image, t.ID)) && h.env.belongs(p) && (log == nil || log.LastEntry().Index == 0)
+			emptied := state&(asIs|copied) == asIs && (t.Tiered() || inTier(image, t.ID)) && h.env.belongs(p) && (log == nil || log.LastEntry().Index == 0)
 			// An only replica needs none, although it was ordered to move while its node was away.
 			me, _ := image.Broker(h.env.Node())
 			stranded := log == nil && me.Since > p.Created && p.Target != nil && slices.Equal(p.Replicas, []int32{me.Node})
-			emptied = emptied || stranded && inStore(image, t.ID)
+			emptied = emptied || stranded && inTier(image, t.ID)
 			// The voters that an empty log knows are the bootstrap voters, and a move has changed them.
 			emptied = emptied || p.Moved && emptiedByRepair(me.Node, p, log)
 			if h.env.Exchange == nil || log != nil && state&copied == 0 && !emptied {
@@ -218,8 +218,8 @@ func (h *HeldLogs) inspect(at place, p *controller.Partition, log *persistence.L
 	return has.Restored && (!has.Complete || slices.ContainsFunc(has.Voters, foreign)), nil, nil
 }
 
-// carryOut acts on a verdict, and reports whether the log is not held any more.
-func (h *HeldLogs) carryOut(image *controller.Image, at place, v verdict, log *persistence.Log) (released bool, err error) {
+// applyVerdict acts on a verdict, and reports whether the log is not held any more.
+func (h *HeldLogs) applyVerdict(image *controller.Image, at place, v verdict, log *persistence.Log) (released bool, err error) {
 	store, self := h.env.Store, h.env.Node()
 	id, p := at.in(image)
 	switch {

@@ -34,7 +34,7 @@ type lifecycle struct {
 	done context.CancelFunc
 	gate gate
 
-	starting sync.Mutex // held while the parts are started or stopped; guards the rest
+	starting sync.Mutex // held while the broker's children are started or stopped; guards the rest
 	// decidedAlone: when the metadata was started nobody else had a say in it.
 	decidedAlone bool
 	unwatch      func() // ends Env.Peers
@@ -47,14 +47,14 @@ const changeMax = 64 << 20
 // startMax is how long the metadata may take to be read.
 const startMax = time.Minute
 
-// start spawns the broker's actor and all parts. If it fails, none is left running.
+// start spawns the broker's actor and all its children. If it fails, none is left running.
 func (lc *lifecycle) start(ctx context.Context) error {
 	system := lc.env.Tree.System()
-	lives := new(int)
+	incarnations := new(int)
 	alive, done := context.WithCancel(context.Background())
 	lc.done = done
 	props := lc.env.Tree.Props("broker", supervise.Default, func() actor.Actor {
-		return &Actor{lives: lives, again: func() { lc.env.goFor("broker", func() { lc.rebuild(alive) }) }}
+		return &Actor{lives: incarnations, again: func() { lc.env.goFor("broker", func() { lc.rebuild(alive) }) }}
 	})
 	pid, err := system.Root.WithGuardian(lc.env.Tree.Guardian()).SpawnNamed(props, "broker")
 	if err != nil {
@@ -62,7 +62,7 @@ func (lc *lifecycle) start(ctx context.Context) error {
 	}
 	lc.env.under = spawner{system, pid}
 	lc.starting.Lock()
-	err = lc.startParts(ctx)
+	err = lc.startChildren(ctx)
 	lc.starting.Unlock()
 	if err == nil {
 		err = lc.watchdog.Start(lc.env.Tree, nil)
@@ -73,8 +73,8 @@ func (lc *lifecycle) start(ctx context.Context) error {
 	return err
 }
 
-// startParts starts all that runs under the broker. Its caller holds lc.starting.
-func (lc *lifecycle) startParts(ctx context.Context) error {
+// startChildren starts all that runs under the broker. Its caller holds lc.starting.
+func (lc *lifecycle) startChildren(ctx context.Context) error {
 	props := lc.env.Tree.Props("peer", supervise.Default, func() actor.Actor { return &lc.peer })
 	if _, err := lc.env.under.SpawnNamed(props, "peer"); err != nil {
 		return fmt.Errorf("start broker/peer: %w", err)
@@ -83,13 +83,13 @@ func (lc *lifecycle) startParts(ctx context.Context) error {
 	if lc.env.Peers != nil && lc.unwatch == nil {
 		lc.unwatch = lc.env.Peers(lc.leaders.peer)
 	}
-	founders, err := lc.registrar.foundersOf(ctx)
+	bootstrapVoters, err := lc.registrar.foundersOf(ctx)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, startMax)
 	defer cancel()
-	if err := lc.startMetadata(ctx, founders); err != nil {
+	if err := lc.startMetadata(ctx, bootstrapVoters); err != nil {
 		return err
 	}
 	lc.registrar.renew()
@@ -114,9 +114,9 @@ func (lc *lifecycle) startParts(ctx context.Context) error {
 }
 
 // startMetadata starts the partition of the metadata and the controller on it.
-func (lc *lifecycle) startMetadata(ctx context.Context, founders []int32) error {
+func (lc *lifecycle) startMetadata(ctx context.Context, bootstrapVoters []int32) error {
 	config := partition.Defaults()
-	config.Retention.Bytes, config.Retention.Age = -1, partition.Unlimited // snapshots cut it
+	config.Retention.Bytes, config.Retention.Age = -1, partition.Unlimited // snapshots trim it
 	config.MaxMessageBytes = changeMax
 	// A producer's id that is given out twice, as the power went in between, loses
 	// records silently.
@@ -127,15 +127,15 @@ func (lc *lifecycle) startMetadata(ctx context.Context, founders []int32) error 
 	if err != nil {
 		return err
 	}
-	lost := lc.env.Exchange != nil && (len(known) > 0 || lc.env.couldFoundAgain(founders)) && slices.Contains(founders, lc.env.Settings.Node) && lc.env.anew()
-	if err := lc.recovery.recreateMetadataLog(founders); err != nil {
+	lost := lc.env.Exchange != nil && (len(known) > 0 || lc.env.couldFoundAgain(bootstrapVoters)) && slices.Contains(bootstrapVoters, lc.env.Settings.Node) && lc.env.anew()
+	if err := lc.recovery.recreateMetadataLog(bootstrapVoters); err != nil {
 		return err
 	}
 	stale := lc.registrar.stale.Load()
 	metadata, err := partition.Start(lc.env.under, partition.Env{
 		Store: lc.env.Store, Tree: lc.env.Tree, Log: lc.env.Log, Node: uint64(lc.env.Settings.Node),
 		ID: metadataID, TopicID: metadataTopicID, Config: config,
-		Founders: numbers[uint64](founders), Exchange: lc.env.Exchange, Leads: lc.leaders.leads, ISRChanged: lc.leaders.touch, Unclean: lost || stale,
+		Founders: numbers[uint64](bootstrapVoters), Exchange: lc.env.Exchange, Leads: lc.leaders.leads, ISRChanged: lc.leaders.touch, Unclean: lost || stale,
 		Priority: persistence.PriorityCritical, ElectedUnclean: lc.registrar.branch.electedUnclean,
 	})
 	if err != nil {
@@ -155,7 +155,7 @@ func (lc *lifecycle) startMetadata(ctx context.Context, founders []int32) error 
 		lc.catalog.Controller().Forget()
 	}
 	settings := lc.env.Settings.Settings
-	settings.Founders = founders // those who join later are told of them
+	settings.Founders = bootstrapVoters // those who join later are told of them
 	settings.HasTier, settings.BrokerConfigs = lc.env.Tier != nil, lc.env.Settings.Configs
 	settings.Branch = lc.registrar.branch.next
 	control, err := controller.Spawn(lc.env.under, controller.Env{
@@ -188,7 +188,7 @@ func (lc *lifecycle) rebuild(alive context.Context) {
 	lc.catalog.topics.Store(&map[string]*running{})
 	lc.coordination.groups.forget()
 	lc.coordination.txns.forget()
-	if err := lc.startParts(alive); err != nil && alive.Err() == nil {
+	if err := lc.startChildren(alive); err != nil && alive.Err() == nil {
 		lc.env.Log.Error("cannot restart the broker; restart the node", "err", err)
 	}
 }
@@ -200,7 +200,7 @@ func (lc *lifecycle) stopFollowing() {
 	}
 }
 
-// stopMax bounds how long the parts may take to end.
+// stopMax bounds how long the broker's children may take to end.
 const stopMax = 30 * time.Second
 
 func (lc *lifecycle) stop() {

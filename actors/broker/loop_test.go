@@ -17,13 +17,13 @@ import (
 var loops = []string{"metadata-reconciler", "reassignment", "registration", "leader-updates", "scaler", "disk-monitor"}
 
 // awaitRestarts waits until a loop works again after n restarts.
-func awaitRestarts(t *testing.T, b *broker.Broker, name string, n int) (part supervise.Part) {
+func awaitRestarts(t *testing.T, b *broker.Broker, name string, n int) (status supervise.Part) {
 	t.Helper()
 	eventually(t, fmt.Sprintf("%s runs after %d restarts", name, n), func() bool {
-		part, _ = b.Tree().Get("broker/" + name)
-		return part.Restarts == n && part.State == supervise.Running && b.Works(name)
+		status, _ = b.Tree().Get("broker/" + name)
+		return status.Restarts == n && status.State == supervise.Running && b.Works(name)
 	})
-	return part
+	return status
 }
 
 // announce creates topics without waiting for their partitions.
@@ -40,8 +40,8 @@ func TestAPanicWhileARequestIsForwardedRestartsOnlyThePeerActor(t *testing.T) {
 	n := start(t, t.TempDir())
 	n.AppendAt(2, partition.Append{Origin: partition.Sink, Done: func(partition.Appended) { panic("planted") }})
 	eventually(t, "broker/peer has restarted", func() bool {
-		part, _ := n.tree.Get("broker/peer")
-		return part.Restarts == 1 && part.Reason == "planted"
+		status, _ := n.tree.Get("broker/peer")
+		return status.Restarts == 1 && status.Reason == "planted"
 	})
 	create(t, n, newTopic("orders", 1))
 	write(t, n, "orders", 0, "a")
@@ -57,16 +57,16 @@ func TestALoopThatPanicsOrIsKilledRestartsAlone(t *testing.T) {
 		eventually(t, name+" runs", func() bool { return n.PanicIn(name, "planted") })
 	}
 	for _, name := range loops {
-		if part := awaitRestarts(t, n.Broker, name, 1); part.Reason != "planted" || !strings.Contains(part.Stack, "PanicIn") {
-			t.Errorf("%s failed with %q, want the panic and its stack:\n%s", name, part.Reason, part.Stack)
+		if status := awaitRestarts(t, n.Broker, name, 1); status.Reason != "planted" || !strings.Contains(status.Stack, "PanicIn") {
+			t.Errorf("%s failed with %q, want the panic and its stack:\n%s", name, status.Reason, status.Stack)
 		}
 		if err := n.tree.Kill("broker/"+name, "killed"); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for _, name := range loops {
-		if part := awaitRestarts(t, n.Broker, name, 2); part.Reason != "killed" {
-			t.Errorf("%s failed with %q, want the kill", name, part.Reason)
+		if status := awaitRestarts(t, n.Broker, name, 2); status.Reason != "killed" {
+			t.Errorf("%s failed with %q, want the kill", name, status.Reason)
 		}
 	}
 
@@ -77,9 +77,9 @@ func TestALoopThatPanicsOrIsKilledRestartsAlone(t *testing.T) {
 	if got := read(t, n, "orders", 0); got != "a" {
 		t.Errorf("the partition has %q, want a", got)
 	}
-	for _, part := range n.tree.Parts("broker") {
-		if part.Restarts > 0 && !slices.Contains(loops, part.Kind) {
-			t.Errorf("%s restarted too", part.Path)
+	for _, status := range n.tree.Parts("broker") {
+		if status.Restarts > 0 && !slices.Contains(loops, status.Kind) {
+			t.Errorf("%s restarted too", status.Path)
 		}
 	}
 }
@@ -115,8 +115,8 @@ func TestTheReconcilerFinishesAPassThatPanicked(t *testing.T) {
 	awaitRestarts(t, n.Broker, "metadata-reconciler", 1)
 	eventually(t, "both coordinators run", func() bool { return len(n.Coordination.Groups()) == 2 })
 	gone(t, n, old.ID)
-	if part, err := n.tree.Get("broker/partition/old-0"); err == nil {
-		t.Errorf("the deleted partition is %s", part.State)
+	if status, err := n.tree.Get("broker/partition/old-0"); err == nil {
+		t.Errorf("the deleted partition is %s", status.State)
 	}
 }
 

@@ -191,7 +191,7 @@ func (pl *Placement) become(ctx context.Context, image *controller.Image, sweep 
 func (pl *Placement) topic(ctx context.Context, image *controller.Image, t *controller.Topic, was *running, sameDefaults bool, logs func() map[string]bool) (is *running, left []partition.Ref, err error) {
 	mirror, _ := image.Object(linkapi.MirrorKind, t.ID.String())
 	if restoring, ok := image.Object(controller.TierRestoringKind, t.ID.Hex()); ok {
-		mirror = restoring // the store is its source for now
+		mirror = restoring // the tier is its source for now
 	}
 	if was != nil && was.topic == t && was.whole && sameDefaults && was.mirror == mirror.Version {
 		return was, nil, nil
@@ -289,10 +289,10 @@ func (pl *Placement) startPartition(image *controller.Image, t *controller.Topic
 	// back and have read as far as when they were voters would elect each other.
 	// A bootstrap voter may learn of the partition and of its first move at once, and has lost nothing then.
 	me, _ := image.Broker(pl.env.Settings.Node)
-	lateFounder := p.FirstMove && slices.Contains(p.Founders, me.Node)
-	lost := pl.env.Exchange != nil && (me.Since > p.Created || p.Moved && !lateFounder) && !logs()[partition.LogName(t.ID, index)]
+	lateBootstrapVoter := p.FirstMove && slices.Contains(p.Founders, me.Node)
+	lost := pl.env.Exchange != nil && (me.Since > p.Created || p.Moved && !lateBootstrapVoter) && !logs()[partition.LogName(t.ID, index)]
 	env.Unclean = lost || pl.registrar.behind() && pl.registrar.had(image, p.Created)
-	env.InStore = func() bool { return inStore(pl.catalog.image(), env.TopicID) }
+	env.InStore = func() bool { return inTier(pl.catalog.image(), env.TopicID) }
 	if lost && pl.registrar.only(env.ID) && !env.InStore() {
 		pl.env.Log.Error("the only replica of the partition was lost with this node's data directory; it starts empty", "partition", env.ID)
 	}

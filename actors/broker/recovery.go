@@ -60,8 +60,8 @@ func (r *recovery) expectedLogs(image *controller.Image) (names []string) {
 
 // recreateMetadataLog is called before the metadata partition starts. A sole bootstrap voter is
 // left to foundOnce.
-func (r *recovery) recreateMetadataLog(founders []int32) error {
-	if !r.repaired.Load() || r.env.Exchange == nil || slices.Equal(founders, []int32{r.env.Node()}) {
+func (r *recovery) recreateMetadataLog(bootstrapVoters []int32) error {
+	if !r.repaired.Load() || r.env.Exchange == nil || slices.Equal(bootstrapVoters, []int32{r.env.Node()}) {
 		return nil
 	}
 	if err := r.env.Store.RecreateLogs([]string{metadataLogName}); err != nil {

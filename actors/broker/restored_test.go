@@ -157,7 +157,7 @@ func TestAMovedPartitionThatLostItsOnlyDiskIsNamedAndCanGoOn(t *testing.T) {
 	appendTo(t, c.Nodes[1], id, "new")
 }
 
-func TestAPartitionMovesAlthoughItsFounderHadNotStartedIt(t *testing.T) {
+func TestAPartitionMovesAlthoughItsBootstrapVoterHadNotStartedIt(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	c := brokertest.StartCluster(t, "", "", "")

@@ -95,7 +95,7 @@ func (h *HeldLogs) decideAll(ctx context.Context, held map[place]heldLog, takeov
 		}
 		if next.why == missing && slices.Equal(p.Replicas, []int32{h.env.Node()}) {
 			repaired := emptiedByRepair(h.env.Node(), p, h.env.Store.FindLog(at.logName()))
-			next = decideOnlyReplica(allEmpty(nodes, i), inStore(image, at.topic), repaired)
+			next = decideOnlyReplica(allEmpty(nodes, i), inTier(image, at.topic), repaired)
 		}
 		switch {
 		case next == held[at]:
@@ -267,9 +267,9 @@ func (h *HeldLogs) move(ctx context.Context, to controller.Placement) error {
 	return controller.FirstError(h.catalog.Controller().MoveReplicas(ctx, []controller.Placement{to}))
 }
 
-// inStore reports whether the tier can refill a partition of the topic. A mirror has its source for
+// inTier reports whether the tier can refill a partition of the topic. A mirror has its source for
 // that, and a rehearsal uploads nothing.
-func inStore(image *controller.Image, id controller.TopicID) bool {
+func inTier(image *controller.Image, id controller.TopicID) bool {
 	t, ok := image.TopicByID(id)
 	if !ok {
 		return false

@@ -15,9 +15,9 @@ func TestADiskIsSlowOnlyIfItStaysMuchSlowerThanTheOthers(t *testing.T) {
 		return rows
 	}
 	for name, c := range map[string]struct {
-		samples []row
-		giveWay bool
-		problem string
+		samples  []row
+		transfer bool
+		problem  string
 	}{
 		"very slow":                   {times(4, row{500, 0, 0}), true, "slow: a write takes 500ms"},
 		"stalled":                     {[]row{{1000}, {2000}, {3000}, {4000}}, true, "stalled"},
@@ -30,14 +30,14 @@ func TestADiskIsSlowOnlyIfItStaysMuchSlowerThanTheOthers(t *testing.T) {
 		"recovered":                   {append(times(4, row{500}), times(4, row{5})...), false, ""},
 	} {
 		var d slowDisk
-		var giveWay bool
+		var transfer bool
 		var problem string
 		for _, r := range c.samples {
 			ms := func(i int) time.Duration { return time.Duration(r[i]) * time.Millisecond }
-			giveWay, problem = d.sample(ms(0), []time.Duration{ms(1), ms(2)})
+			transfer, problem = d.sample(ms(0), []time.Duration{ms(1), ms(2)})
 		}
-		if giveWay != c.giveWay || !strings.Contains(problem, c.problem) || c.problem == "" && problem != "" {
-			t.Errorf("%s: gives way %v with problem %q; want %v with %q", name, giveWay, problem, c.giveWay, c.problem)
+		if transfer != c.transfer || !strings.Contains(problem, c.problem) || c.problem == "" && problem != "" {
+			t.Errorf("%s: transfers leadership %v with problem %q; want %v with %q", name, transfer, problem, c.transfer, c.problem)
 		}
 	}
 }

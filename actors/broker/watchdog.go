@@ -66,12 +66,12 @@ func (w *Watchdog) run(r *supervise.Run) {
 func (w *Watchdog) check() {
 	peers := w.leaders.peers()
 	report := HealthReport{Node: w.env.Node(), DiskLatency: w.env.Store.SampleLatency(len(peers) > 0)}
-	giveWay := w.checkDisk(&report, peers)
+	transfer := w.checkDisk(&report, peers)
 	w.checkDataDisks(&report)
 	report.Warnings = append(report.Warnings, w.catalog.losses.warnings(time.Now())...)
 	report.Warnings = append(report.Warnings, w.offsets.warnings()...)
 	found := w.env.Tree.Check()
-	w.checkReplicas(&report, found, giveWay)
+	w.checkReplicas(&report, found, transfer)
 	w.checkLinks(&report)
 	report.GroupWarnings = groupWarnings(w.groups.UnreadyGroups())
 	report.Problems = append(report.Problems, ActorProblems(found)...)
@@ -106,7 +106,7 @@ func (w *Watchdog) log(level slog.Level, text string, args ...any) {
 	w.env.goFor(watchdogPath, func() { w.env.Log.Log(context.Background(), level, text, args...) })
 }
 
-func (w *Watchdog) checkDisk(report *HealthReport, peers []int32) (giveWay bool) {
+func (w *Watchdog) checkDisk(report *HealthReport, peers []int32) (transfer bool) {
 	var others []time.Duration
 	for _, node := range peers {
 		// A node without a recent report is presumed to beat a stall.
@@ -114,7 +114,7 @@ func (w *Watchdog) checkDisk(report *HealthReport, peers []int32) (giveWay bool)
 			others = append(others, r.DiskLatency)
 		}
 	}
-	giveWay, problem := w.disk.sample(report.DiskLatency, others)
+	transfer, problem := w.disk.sample(report.DiskLatency, others)
 	if problem != "" {
 		report.add(health.NodeProblem{Cause: health.SlowDisk, Text: problem, Unready: true})
 	}
@@ -122,7 +122,7 @@ func (w *Watchdog) checkDisk(report *HealthReport, peers []int32) (giveWay bool)
 		report.add(p)
 	}
 	report.Unfit, report.Probation = w.disk.slow, w.diskProbation.update(w.disk.slow)
-	return giveWay
+	return transfer
 }
 
 func (w *Watchdog) checkLinks(report *HealthReport) {
@@ -139,7 +139,7 @@ func (w *Watchdog) checkLinks(report *HealthReport) {
 	}
 }
 
-// checkReplicas has each replica give way whose disk, actor, coordinator or log is sick.
+// checkReplicas has each replica transfer leadership whose disk, actor, coordinator or log is sick.
 func (w *Watchdog) checkReplicas(report *HealthReport, found []health.NodeProblem, slow bool) {
 	sick := map[string]health.NodeProblem{}
 	for _, p := range found {
@@ -320,7 +320,7 @@ type slowDisk struct {
 
 // sample takes this disk's latency and those of the other nodes. It returns whether the node
 // should give up leadership now, and what is wrong with the disk; "" if nothing is.
-func (d *slowDisk) sample(latency time.Duration, others []time.Duration) (giveWay bool, problem string) {
+func (d *slowDisk) sample(latency time.Duration, others []time.Duration) (transfer bool, problem string) {
 	slices.Sort(others)
 	slow := len(others) > 0 && latency >= max(slowLatency, slowRatio*others[(len(others)-1)/2])
 	if slow {

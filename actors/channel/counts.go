@@ -22,15 +22,15 @@ func (a *Actor) publish() {
 		return
 	}
 	a.sinceOldest++
-	if a.sinceOldest*leasesPerMessage >= len(a.out) {
+	if a.sinceOldest*takenPerMessage >= len(a.out) {
 		a.findOldest()
 	}
 	a.inbox.publish(a.counts())
 }
 
-// leasesPerMessage bounds the average cost of findOldest, which visits every lease. A sink that
-// writes files may have thousands out.
-const leasesPerMessage = 4
+// takenPerMessage bounds the average cost of findOldest, which visits every batch that is taken and
+// not committed. A sink that writes files may have thousands.
+const takenPerMessage = 4
 
 func (a *Actor) findOldest() { a.count.Oldest, a.sinceOldest = a.queue.OldestTime(), 0 }
 

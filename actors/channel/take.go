@@ -13,7 +13,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/channelstate"
 )
 
-// largeBatch is the size from which a batch ends a lease. A sink's batch size counts
+// largeBatch is the size from which a batch is the last of a take. A sink's batch size counts
 // records, and a hundred of the longest lines would not fit into memory.
 const largeBatch = 8 << 20
 

@@ -25,7 +25,7 @@ type wantQueue struct {
 	next, left int
 }
 
-// take gives back the unused bytes of the caller's previous want, and returns the next if it fits.
+// take releases the unused bytes of the caller's previous want, and returns the next if it fits.
 func (q *wantQueue) take(unused int) (i, bytes int, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

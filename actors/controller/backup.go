@@ -60,7 +60,7 @@ func (m *machine) rememberDeleted(t *Topic, in Input) {
 	if m.now().isMirror(t.ID) {
 		d.At = 0 // its link copies it again, and needs the id
 	}
-	// The logs of a fenced cluster, or of a topic that a restore is filling, may be older than the store's.
+	// The logs of a fenced cluster, or of a topic that a restore is filling, may be older than the tier's.
 	var restore struct{ Created bool }
 	marker, _ := m.now().Object(TierRestoringKind, t.ID.Hex())
 	_ = json.Unmarshal(marker.Value, &restore) // zero without one

@@ -180,7 +180,7 @@ func (m *machine) partitionsRead(q PartitionsRead) []Result {
 		return []Result{{Err: refuse(kerr.InvalidRequest, "the partitions of topic %s are not all sealed", t.Name)}}
 	}
 	m.keepRemovedEnds(t)
-	m.dropCuts(t.ID, int32(t.Lasting()))
+	m.dropHiddenRanges(t.ID, int32(t.Lasting()))
 	m.recordShrink(t.ID, int32(t.Lasting()))
 	m.stage(change{Shrunk: &topicShrunk{t.ID, int32(t.Lasting())}})
 	return []Result{{Topic: m.now().byID[q.Topic]}}

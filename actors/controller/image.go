@@ -25,7 +25,7 @@ type Image struct {
 	ClusterID string
 	// Epoch is the offset behind the last entry that is in the image.
 	Epoch record.Offset
-	// Founders are the nodes whose logs of the metadata began together; see errNoFounders.
+	// Founders are the nodes whose logs of the metadata began together; see errNoBootstrapVoters.
 	Founders []int32
 	// Controller is the node that changes the metadata, one of Brokers; -1
 	// while there is none.

@@ -57,7 +57,7 @@ func joinAt(ctx context.Context, system *actor.ActorSystem, path string, node in
 		return Joined{}, err
 	}
 	if j.Err == nil && len(j.Founders) == 0 {
-		return Joined{}, errNoFounders
+		return Joined{}, errNoBootstrapVoters
 	}
 	return j, j.Err
 }

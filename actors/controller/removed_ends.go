@@ -170,17 +170,17 @@ func (m *machine) recordShrink(topic TopicID, count int32) {
 	m.putFields(o, fields)
 }
 
-// dropCuts removes the linkapi.MirrorPolicy.Cuts of the partitions from count on, which are being
+// dropHiddenRanges removes the linkapi.MirrorPolicy.Truncations of the partitions from count on, which are being
 // deleted. They would hide the records of later partitions with those numbers.
-func (m *machine) dropCuts(topic TopicID, count int32) {
+func (m *machine) dropHiddenRanges(topic TopicID, count int32) {
 	o, _ := m.now().Object(linkapi.MirrorKind, topic.String())
 	var fields map[string]json.RawMessage
-	var cuts map[int32]json.RawMessage
-	if json.Unmarshal(o.Value, &fields) != nil || json.Unmarshal(fields["cuts"], &cuts) != nil {
+	var hidden map[int32]json.RawMessage
+	if json.Unmarshal(o.Value, &fields) != nil || json.Unmarshal(fields["cuts"], &hidden) != nil {
 		return
 	}
-	maps.DeleteFunc(cuts, func(index int32, _ json.RawMessage) bool { return index >= count })
-	fields["cuts"] = mustJSON(cuts)
+	maps.DeleteFunc(hidden, func(index int32, _ json.RawMessage) bool { return index >= count })
+	fields["cuts"] = mustJSON(hidden)
 	m.putFields(o, fields)
 }
 

@@ -14,9 +14,9 @@ import (
 
 // The kinds of objects that tiered storage keeps for a topic, named by TopicID.Hex.
 const (
-	// TierTopicKind marks a topic that was ever tiered. It outlives the topic until the store is purged.
+	// TierTopicKind marks a topic that was ever tiered. It outlives the topic until the tier is purged.
 	TierTopicKind = "tier-topic"
-	// TierRestoringKind marks a topic whose leaders are reading it back from the store. It takes no other writes.
+	// TierRestoringKind marks a topic whose leaders are reading it back from the tier. It takes no other writes.
 	TierRestoringKind = "tier-restoring"
 	// TierDeletedKind has a DeletedTopic until its backup is purged.
 	TierDeletedKind = "tier-deleted"
@@ -29,7 +29,7 @@ func isTrue(value string) bool { return strings.EqualFold(strings.TrimSpace(valu
 // Tiered reports whether the topic has remote.storage.enable.
 func (t *Topic) Tiered() bool { return isTrue(t.Configs[remoteStorageEnable]) }
 
-// HasTier reports whether this node has a store for tiered topics.
+// HasTier reports whether this node has a tier configured.
 func (r Ref) HasTier() bool { return r.shared.hasTier }
 
 func (t NewTopic) tiered() bool {

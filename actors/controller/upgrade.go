@@ -127,8 +127,8 @@ func keepPredecessors(i, before *Image) {
 	}
 }
 
-// errNoFounders answers a node that joins a cluster whose metadata names no bootstrap voters.
-var errNoFounders = errors.New("the cluster was created by a version without multi-node support")
+// errNoBootstrapVoters answers a node that joins a cluster whose metadata names no bootstrap voters.
+var errNoBootstrapVoters = errors.New("the cluster was created by a version without multi-node support")
 
 // isStrayItem reports an item that a controller of an earlier release did not know, and stored as an
 // object. A copy must not carry it beside the topic's own, higher offsets.

@@ -60,7 +60,7 @@ func (r Ref) Check(c Checkup) (damage string) {
 		}
 	case unfit && r.Leading() && slices.ContainsFunc(r.InSync(), func(n uint64) bool { return n != p.Node && c.Fit(p.ID, n) }):
 		r.call(call{
-			do:   func(a *Actor) { a.core.member.GiveWay(func(n uint64) bool { return c.Fit(p.ID, n) }) },
+			do:   func(a *Actor) { a.core.member.TransferToFit(func(n uint64) bool { return c.Fit(p.ID, n) }) },
 			fail: func(error) {},
 		})
 	}

@@ -34,8 +34,8 @@ func TestALeaderWhoseActorIsDownReleasesItsProducersAndIsReplaced(t *testing.T) 
 		t.Error(err)
 	}
 	c.until("the actor is down", func() bool {
-		part, err := lead.tree.Get(r.PID().Id)
-		return err == nil && (part.State == supervise.Backoff || part.State == supervise.Failed)
+		status, err := lead.tree.Get(r.PID().Id)
+		return err == nil && (status.State == supervise.Backoff || status.State == supervise.Failed)
 	})
 	c.wires.mu.Unlock()
 	send()

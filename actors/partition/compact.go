@@ -107,7 +107,7 @@ func (p *part) preparePass(ctx context.Context, compacting *supervise.Work, stab
 		return nil, err
 	}
 	aborted := p.producers.Aborted(r.From, r.To)
-	c.Cuts = new(p.cuts())
+	c.Cuts = new(p.hiddenRanges())
 	aborted = c.Cuts.Abort(aborted, r.From, r.To)
 	began := time.Now()
 	pass, err = c.Prepare(partitionlog.WithProgress(ctx, compacting.Progress), log, r, p.producers.Producer, aborted, p.clock.Wall().UnixMilli())

@@ -41,7 +41,7 @@ type Config struct {
 	// Mirror says whether a link owns the partition.
 	Mirror MirrorMode
 	// Cuts are hidden from all readers; nil if the topic has none.
-	Cuts *TopicCuts
+	Cuts *TopicHiddenRanges
 	// Copied is nil unless the topic was promoted.
 	Copied *Copied
 	// AmbiguousProducerIDs is how many ids, from 0, both this cluster and a promoted topic's source may have given out.

@@ -10,7 +10,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// copiedBatchBytes gives each batch a line of the index.
+// copiedBatchBytes gives each batch an entry of the index.
 const copiedBatchBytes = 4 << 20
 
 // promotedLog has ten copied batches, which expired before the promotion, and later ones, which are

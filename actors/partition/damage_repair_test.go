@@ -144,8 +144,8 @@ func TestALeaderThatMeetsDamageWhileItRefillsAFollowerGoesOn(t *testing.T) {
 	c.revive(others[0])
 	c.begin(others[0], true)
 	c.until("the follower is refilled", func() bool { return c.ref(others[0]).HighWatermark() == 6 })
-	if part, err := lead.tree.Get(c.ref(lead).PID().Id); err != nil || part.Restarts > 0 {
-		t.Errorf("the leader's actor restarted %d times (%s), %v", part.Restarts, part.Reason, err)
+	if status, err := lead.tree.Get(c.ref(lead).PID().Id); err != nil || status.Restarts > 0 {
+		t.Errorf("the leader's actor restarted %d times (%s), %v", status.Restarts, status.Reason, err)
 	}
 	c.healed()
 }
@@ -165,8 +165,8 @@ func TestReplicasThatCannotStartForDamageRepairEachOther(t *testing.T) {
 	}
 	for _, m := range c.nodes {
 		c.until("the actor restarts", func() bool {
-			part, _ := m.tree.Get(c.ref(m).PID().Id)
-			return part.Restarts > 0
+			status, _ := m.tree.Get(c.ref(m).PID().Id)
+			return status.Restarts > 0
 		})
 	}
 	if o := c.produce(orders, batch("more")); o != 6 {
@@ -181,7 +181,7 @@ func TestReplicasThatLostTheirSegmentsAreCopiedAgainWithoutLosingTheLastGoodBatc
 	c := newDamageCase(t, 20<<10)
 	lead, others := c.followers()
 	before := c.log(lead)
-	for _, m := range others { // the leader, whose segment is cut short, has the only copy
+	for _, m := range others { // the leader, whose segment is truncated, has the only copy
 		c.corrupt(m, 0)
 	}
 	paths, _ := filepath.Glob(filepath.Join(lead.dir, "segments", "*", "*.seg"))

@@ -9,7 +9,7 @@
 //
 // This package is the API (Ref, TierLog, MirrorRef), the Actor with its background work, and the
 // core, which takes an append from its proposal to its answer and stores snapshots of the state.
-// The rest are parts that state their invariants, in the packages below internal and in
+// The rest are components that state their invariants, in the packages below internal and in
 // actors/internal/producers. wiring.go connects them.
 //
 // These outlive a restart of the actor, and other goroutines use them:

@@ -73,8 +73,8 @@ func (r Ref) track(from record.Offset, deadline time.Time) offsetgap.Tracker {
 	if from < local {
 		t.Prepend(r.trackTier(head, local, deadline))
 	}
-	for _, cut := range p.cuts() {
-		t.Gaps = t.Gaps.With(offsetgap.Gap{From: int64(cut.From), To: int64(cut.To)})
+	for _, hidden := range p.hiddenRanges() {
+		t.Gaps = t.Gaps.With(offsetgap.Gap{From: int64(hidden.From), To: int64(hidden.To)})
 	}
 	t.Clip(from, hw)
 	return t
@@ -95,7 +95,7 @@ type tierGaps struct {
 	term uint32
 }
 
-// trackTier returns the gaps of the tier, at least those below to if the store answers in time.
+// trackTier returns the gaps of the tier, at least those below to if the tier answers in time.
 func (r Ref) trackTier(head tierstore.Head, to record.Offset, deadline time.Time) offsetgap.Tracker {
 	known := tierGaps{term: head.Term}
 	if last := r.p.tierGaps.Load(); last != nil && last.term == head.Term {

@@ -32,9 +32,9 @@ type stateKind struct {
 	save    func(*shared, *SavedState)
 	restore func(SavedState) [][]byte
 
-	// forget runs where a copy ends: at a cut-over, a failover and the end of a restore. forgetAtCut
-	// follows it if the log's last batches will not count; see MirrorRef.SealForCut.
-	forget, forgetAtCut func(s *partitionlog.State, end record.Offset)
+	// forget runs where a copy ends: at a cut-over, a failover and the end of a restore. forgetBeforeHiding
+	// follows it if the log's last batches will not count; see MirrorRef.SealBeforeHiding.
+	forget, forgetBeforeHiding func(s *partitionlog.State, end record.Offset)
 }
 
 // stateKinds are in the order in which they are loaded.
@@ -48,7 +48,7 @@ var stateKinds = []stateKind{
 		name:  "hosts",
 		entry: hostEntry, entryBytes: hostEntryBytes, apply: (*core).applyHost,
 		save: (*shared).saveHosts, restore: hostEntries,
-		forgetAtCut: (*partitionlog.State).ForgetProducers,
+		forgetBeforeHiding: (*partitionlog.State).ForgetProducers,
 	},
 	{name: "blanks", key: blanksKey, encode: func(c *core) []byte { return c.check.EncodeBlanks() }, load: (*core).restoreBlanks},
 	{name: "segments", key: kafkaSegmentsKey, encode: (*core).encodeSegments, load: (*core).restoreAging},
@@ -113,8 +113,8 @@ func (c *core) applyForget(data []byte) {
 		if kind.forget != nil {
 			kind.forget(c.producers.State, end)
 		}
-		if kind.forgetAtCut != nil && data[0] == mirror.ForgetHostsKind {
-			kind.forgetAtCut(c.producers.State, end)
+		if kind.forgetBeforeHiding != nil && data[0] == mirror.ForgetHostsKind {
+			kind.forgetBeforeHiding(c.producers.State, end)
 		}
 	}
 	c.mirror.Forgotten()

@@ -105,8 +105,8 @@ func (m MirrorRef) Seal(ctx context.Context) error {
 	return m.await(ctx, func(c *core, done func(error)) { c.mirror.Forget(mirror.ForgetKind, MirrorStopped, done) })
 }
 
-// SealForCut is Seal for a log whose last batches will not count, so edge hosts must send them again.
-func (m MirrorRef) SealForCut(ctx context.Context) error {
+// SealBeforeHiding is Seal for a log whose last batches will not count, so edge hosts must send them again.
+func (m MirrorRef) SealBeforeHiding(ctx context.Context) error {
 	return m.await(ctx, func(c *core, done func(error)) { c.mirror.Forget(mirror.ForgetHostsKind, MirrorStopped, done) })
 }
 
@@ -173,18 +173,18 @@ func (m MirrorRef) await(ctx context.Context, step func(c *core, done func(error
 	return err
 }
 
-// TopicCuts has, by partition, what an old primary wrote after its standby had stopped copying. They
+// TopicHiddenRanges has, by partition, what an old primary wrote after its standby had stopped copying. They
 // come with the metadata, so they hold alike for every replica, and for tiered records.
-type TopicCuts map[int32]partitionlog.Cuts
+type TopicHiddenRanges map[int32]partitionlog.HiddenRanges
 
-// cuts returns the partition's. It must not be called with producers.Mu held.
-func (s *shared) cuts() partitionlog.Cuts {
+// hiddenRanges returns the partition's. It must not be called with producers.Mu held.
+func (s *shared) hiddenRanges() partitionlog.HiddenRanges {
 	all := s.config.Load().Cuts
 	if all == nil {
 		return nil
 	}
 	// A partition that has lost its log may give out those offsets again, in later epochs.
-	reused := func(c partitionlog.Cut) bool { return s.producers.EpochAt(c.To-1) > c.Epoch }
+	reused := func(c partitionlog.HiddenRange) bool { return s.producers.EpochAt(c.To-1) > c.Epoch }
 	return slices.DeleteFunc(slices.Clone((*all)[s.id.Index]), reused)
 }
 

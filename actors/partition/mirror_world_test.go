@@ -139,7 +139,7 @@ func simulateMirror(t *testing.T, seed uint64, trace func(string, ...any)) *worl
 	stop, a.stopped, b.stopped = true, true, true
 	w.heal()
 	w.run(5 * second)
-	w.eventually("all is quiet", func() bool { return a.idle && b.idle && w.leader() != nil })
+	w.eventually("all is idle", func() bool { return a.idle && b.idle && w.leader() != nil })
 	if w.fault == "" {
 		w.truth.check()
 		w.checkMirrored(source)

@@ -121,7 +121,7 @@ func (r Ref) readCommitted(from, to record.Offset, limit int, buf []byte, files 
 	if to = min(to, hw); from >= to {
 		return buf, nil
 	}
-	cut, hasCut := p.cuts().Next(from)
+	cut, hasCut := p.hiddenRanges().Next(from)
 	if hasCut && from >= cut.From {
 		return appendBlank(buf, from, min(to, cut.To)), nil
 	}
@@ -174,7 +174,7 @@ func (r Ref) Unwatch(w *Watcher) { r.p.watch.remove(w) }
 // one o and at are -1. It may wait for the disk.
 func (r Ref) OffsetAt(ts int64) (o record.Offset, at int64, epoch int32, err error) {
 	return r.find(func(log *persistence.Log, x *partitionlog.Index, end record.Offset) (partitionlog.Found, bool, error) {
-		return r.findInBothTiers(log, max(ts, -1), func() (partitionlog.Found, bool, error) { return x.OffsetAt(r.p.cuts().Visible(log), ts, end) })
+		return r.findInBothTiers(log, max(ts, -1), func() (partitionlog.Found, bool, error) { return x.OffsetAt(r.p.hiddenRanges().Visible(log), ts, end) })
 	})
 }
 
@@ -182,7 +182,7 @@ func (r Ref) OffsetAt(ts int64) (o record.Offset, at int64, epoch int32, err err
 // and ts are -1. It may wait for the disk.
 func (r Ref) MaxTimestamp() (o record.Offset, ts int64, epoch int32, err error) {
 	return r.find(func(log *persistence.Log, x *partitionlog.Index, end record.Offset) (partitionlog.Found, bool, error) {
-		return r.findInBothTiers(log, maxTimestamp, func() (partitionlog.Found, bool, error) { return x.MaxTime(r.p.cuts().Visible(log), end) })
+		return r.findInBothTiers(log, maxTimestamp, func() (partitionlog.Found, bool, error) { return x.MaxTime(r.p.hiddenRanges().Visible(log), end) })
 	})
 }
 
@@ -193,7 +193,7 @@ func (r Ref) TimeAt(from record.Offset) int64 {
 		return r.tierTimeAt(from)
 	}
 	_, ts, _, _ := r.find(func(log *persistence.Log, _ *partitionlog.Index, end record.Offset) (f partitionlog.Found, ok bool, err error) {
-		err = r.p.cuts().Visible(log).Entries(from, func(e persistence.Entry) bool {
+		err = r.p.hiddenRanges().Visible(log).Entries(from, func(e persistence.Entry) bool {
 			filled := e.Records() && e.Bytes > record.HeaderSize
 			if filled {
 				f.Offset, f.Time, ok = e.Base, e.MaxTime, e.Base < end

@@ -35,7 +35,7 @@ func (r *reservation) hold(list []*pending, end record.Offset) (held, ask bool) 
 	return true, first
 }
 
-// release takes the limit that Reserve has returned, and gives back the batches.
+// release takes the limit that Reserve has returned, and hands the batches back.
 func (r *reservation) release(limit record.Offset) (list []*pending) {
 	r.limit = max(r.limit, limit)
 	list, r.waiting = r.waiting, nil

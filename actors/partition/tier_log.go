@@ -22,7 +22,7 @@ type TierLog struct{ ref Ref }
 // Tier returns the replica's TierLog.
 func (r Ref) Tier() TierLog { return TierLog{r} }
 
-// Partition identifies the partition in the store.
+// Partition identifies the partition in the tier.
 func (l TierLog) Partition() tierstore.Partition {
 	return tierstore.Partition{Name: l.ref.ID().String(), TopicID: l.ref.TopicID(), Index: l.ref.ID().Index}
 }

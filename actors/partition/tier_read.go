@@ -94,7 +94,7 @@ func (r Ref) ReadCached(from, to record.Offset, limit int, buf []byte, files *pe
 // AbortedIn is Aborted over both tiers. Unless wait is set, it may fail with tierstore.ErrPending.
 func (r Ref) AbortedIn(from, to record.Offset, wait bool) ([]partitionlog.Aborted, error) {
 	list, err := r.abortedByMarkers(from, to, wait)
-	return r.p.cuts().Abort(list, from, to), err
+	return r.p.hiddenRanges().Abort(list, from, to), err
 }
 
 func (r Ref) abortedByMarkers(from, to record.Offset, wait bool) ([]partitionlog.Aborted, error) {
@@ -155,7 +155,7 @@ func (r Ref) findInBothTiers(log *persistence.Log, ts int64, findLocal func() (p
 			}
 		}
 		return t.Since(ts, local, func(b record.Batch) bool {
-			if r.p.cuts().Hide(b.BaseOffset()) {
+			if r.p.hiddenRanges().Hide(b.BaseOffset()) {
 				return true
 			}
 			first, found := partitionlog.FirstInBatch(b, ts, h.Start)
@@ -168,7 +168,7 @@ func (r Ref) findInBothTiers(log *persistence.Log, ts int64, findLocal func() (p
 	return f, ok, err
 }
 
-// tierTimeAt is TimeAt for a remote offset. It does not wait for the store.
+// tierTimeAt is TimeAt for a remote offset. It does not wait for the object store.
 func (r Ref) tierTimeAt(from record.Offset) int64 {
 	ts := int64(-1)
 	_ = r.withTier(r.p.life, from, false, func(t tierstore.Reader, _ tierstore.Head) error {

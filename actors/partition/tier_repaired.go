@@ -17,7 +17,7 @@ const discarded = "repaired: it is refilled from the tier"
 
 // A repair of the store leaves gaps in a partition's only replica, and the backup in the tier may have
 // their records. Consumers would skip them, so a log with the repair's mark serves nobody until its
-// leader has asked the store. A Raft log takes no batches in its middle: the leader adds its newer
+// leader has asked the tier. A Raft log takes no batches in its middle: the leader adds its newer
 // records to the backup, discards the log, and refills it as after tierstate.Heads.BeginRefill.
 //
 // The mark passes to the empty log, and goes only when the backup has nothing that the log lacks. So
@@ -59,7 +59,7 @@ type RepairedLog struct{ TierLog }
 // Repaired returns the replica's RepairedLog.
 func (l TierLog) Repaired() RepairedLog { return RepairedLog{l} }
 
-// Marked reports that the store may have what a repair has dropped from the log.
+// Marked reports that the tier may have what a repair has dropped from the log.
 func (l RepairedLog) Marked() bool { return l.ref.p.Tier != nil && l.ref.p.tier.RepairMarked.Load() }
 
 // CheckDue reports that the partition waits for nothing but Unmark or Discard.
@@ -94,7 +94,7 @@ func (l RepairedLog) Unmark() error {
 // ErrNotAlone refuses to discard a log that other replicas are copying.
 var ErrNotAlone = errors.New("the partition has got other replicas")
 
-// Discard restarts the replica with an empty log. The store must have all its records, which end at end.
+// Discard restarts the replica with an empty log. The tier must have all its records, which end at end.
 func (l RepairedLog) Discard(ctx context.Context, end record.Offset) error {
 	p := l.ref.p
 	start := binary.BigEndian.AppendUint64(nil, uint64(l.ref.LogStart()))

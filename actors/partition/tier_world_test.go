@@ -11,7 +11,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// simTier is the store of a world, and the uploader of each node. It follows the steps of tierstore.Writer,
+// simTier is the object store of a world, and the uploader of each node. It follows the steps of tierstore.Writer,
 // with a manifest standing for its objects.
 type simTier struct {
 	w         *world

@@ -24,8 +24,8 @@ func (c *core) presumeCleaned() error {
 	return err
 }
 
-// seed makes a new log continue a tier that an earlier release has restored. Every founder does the same, as if all had
-// installed one snapshot; a replica that comes later gets it from the leader.
+// seed makes a new log continue a tier that an earlier release has restored. Every bootstrap voter does
+// the same, as if all had installed one snapshot; a replica that comes later gets it from the leader.
 func (p *part) seed(log *persistence.Log) error {
 	h := p.Restored
 	if h.Term == 0 || p.Unclean || log.LastEntry().Index > 0 {

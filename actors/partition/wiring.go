@@ -22,7 +22,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// newPart connects the parts that outlive a restart of the actor. What one needs of the actor, it gets
+// newPart connects the components that outlive a restart of the actor. What one needs of the actor, it gets
 // as a function. Nothing runs and no log is open yet.
 func newPart(env Env) *part {
 	p := &part{Env: env, clock: clock.New(env.Wall), leave: func() {}}
@@ -41,7 +41,7 @@ func newPart(env Env) *part {
 
 	recovering := &recovery.Env{
 		ID: p.ID, Node: p.Node, Logger: p.Log, Ctx: p.life, Replica: ref,
-		Founders: p.Founders, Assigned: p.Assigned, WhileAlive: p.whileAlive, Restart: p.restart,
+		BootstrapVoters: p.Founders, Assigned: p.Assigned, WhileAlive: p.whileAlive, Restart: p.restart,
 	}
 	if p.Exchange != nil {
 		recovering.Send = func(m *raftpb.Message) { p.Exchange.Send(p.group(), []*raftpb.Message{m}) }

@@ -6,7 +6,7 @@
 // entries: when it begins it writes its term together with its first entry. It
 // does without raft's machine until the group grows, see solo.
 //
-// A Member passes its inputs (replica.go, leadership.go) and raft's results (turn.go) to its parts,
+// A Member passes its inputs (replica.go, leadership.go) and raft's results (turn.go) to its components,
 // which wiring.go connects. Each states its invariants; none has a lock or knows the Member:
 //
 //	raftNode        node.go        raft's machine, and the term, leader and indexes that it has told

@@ -35,7 +35,7 @@ func (p *peer) putFragments(g Group, m *raftpb.Message, size int) bool {
 	}
 	fragments := fragmentsOf(g, m, size) // slow, so not under the lock that heartbeats need
 	p.mu.Lock()
-	o := &p.lanes[Bulk]
+	o := &p.streams[Bulk]
 	o.chunks = append(o.chunks, fragments...)
 	p.mu.Unlock()
 	p.signal()
@@ -45,7 +45,7 @@ func (p *peer) putFragments(g Group, m *raftpb.Message, size int) bool {
 func (p *peer) hasFragments() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.ContainsFunc(p.lanes[Bulk].chunks, func(c chunk) bool { return c.fragment })
+	return slices.ContainsFunc(p.streams[Bulk].chunks, func(c chunk) bool { return c.fragment })
 }
 
 func fragmentsOf(g Group, m *raftpb.Message, size int) (list []chunk) {

@@ -196,7 +196,7 @@ func TestSimulationOfSickNodes(t *testing.T) {
 }
 
 // In this world the watchdog always runs just after raft has forgotten who is active.
-func TestAStalledLeaderGivesWayWhenItsWatchdogIsInStepWithRaft(t *testing.T) {
+func TestAStalledLeaderTransfersLeadershipWhenItsWatchdogIsInStepWithRaft(t *testing.T) {
 	tier.Medium(t)
 	c := newClinic(t, 124)
 	if c.live(); c.fault != "" {
@@ -204,7 +204,7 @@ func TestAStalledLeaderGivesWayWhenItsWatchdogIsInStepWithRaft(t *testing.T) {
 	}
 }
 
-func TestAQuiescentLeaderGivesWayAfterATransferThatFailed(t *testing.T) {
+func TestAQuiescentLeaderTransfersLeadershipAfterATransferThatFailed(t *testing.T) {
 	c := newClinic(t, 0)
 	c.write(30 * second)
 	sick := c.leader()
@@ -218,7 +218,7 @@ func TestAQuiescentLeaderGivesWayAfterATransferThatFailed(t *testing.T) {
 	}
 }
 
-func TestALeaderThatCommitsNothingGivesWayAndRefusesToLeadAgain(t *testing.T) {
+func TestALeaderThatCommitsNothingTransfersLeadershipAndRefusesToLeadAgain(t *testing.T) {
 	c := newClinic(t, 0)
 	c.write(30 * second)
 	sick := c.leader()

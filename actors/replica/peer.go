@@ -14,7 +14,7 @@ import (
 )
 
 // peer is the send queue for another node, shared by all Raft groups. Their actors call put, and
-// one goroutine, pump, gives the frames to the network. Messages of one lane keep their order.
+// one goroutine, pump, gives the frames to the network. Messages of one stream keep their order.
 // Any may be dropped, since Raft repeats what is lost.
 type peer struct {
 	x    *Exchange
@@ -27,11 +27,11 @@ type peer struct {
 	fragmenting sync.Mutex // taken before mu
 	reassembly  reassembly
 
-	mu    sync.Mutex // guards the fields below
-	lanes [2]outbox  // by Lane
-	// full stops the bulk lane. It is set before each bulk frame is sent, and cleared when the network has
+	mu      sync.Mutex // guards the fields below
+	streams [2]outbox  // by Lane
+	// full stops the bulk stream. It is set before each bulk frame is sent, and cleared when the network has
 	// taken the frame or reports room. Set after a refusal, it could overwrite such a report, and stop
-	// the lane for good.
+	// the stream for good.
 	full  bool
 	up    bool // the transport reaches the node
 	known lineageOf
@@ -40,7 +40,7 @@ type peer struct {
 // backlogScale is how much more room a frame gets that follows a full one.
 const backlogScale = 4
 
-// outbox is what waits in a lane: frames with room for their heads.
+// outbox is what waits in a stream: frames with room for their heads.
 type outbox struct {
 	chunks []chunk // oldest first; only the last one takes more messages
 	bytes  int     // the sum of counted over chunks
@@ -60,10 +60,10 @@ func (c *chunk) counted() int {
 	return c.Len() - headBytes
 }
 
-// put encodes m into the last frame of its lane, and reports false if the lane is full. With splice, the
+// put encodes m into the last frame of its stream, and reports false if the stream is full. With splice, the
 // frame refers to the data of large entries instead of copying it.
 func (p *peer) put(g Group, m *raftpb.Message, splice bool) bool {
-	lane, size := laneOf(m), sizeOf(m)
+	stream, size := laneOf(m), sizeOf(m)
 	if size > wholeMax {
 		return p.putFragments(g, m, size)
 	}
@@ -72,12 +72,12 @@ func (p *peer) put(g Group, m *raftpb.Message, splice bool) bool {
 		copied -= splicedBytes(m)
 	}
 	most, least := controlMax, ctlChunk
-	if lane == Bulk {
+	if stream == Bulk {
 		most, least = bulkMax, bulkChunk
 	}
 	p.mu.Lock()
-	o := &p.lanes[lane]
-	// An empty lane takes a message of any size. Otherwise one above the limit could never be sent.
+	o := &p.streams[stream]
+	// An empty stream takes a message of any size. Otherwise one above the limit could never be sent.
 	if o.bytes > 0 && o.bytes+size > most {
 		p.mu.Unlock()
 		return false
@@ -109,7 +109,7 @@ func newChunk(size int) chunk {
 // the peer can detect an old copy even while all groups are quiescent.
 func (p *peer) nod() {
 	p.mu.Lock()
-	o := &p.lanes[Control]
+	o := &p.streams[Control]
 	if p.up && len(o.chunks) == 0 {
 		o.chunks = append(o.chunks, newChunk(headBytes))
 	}
@@ -133,53 +133,53 @@ func (p *peer) pump() {
 	}
 }
 
-// push sends one frame, and reports whether there may be more. The control lane goes first: votes and
+// push sends one frame, and reports whether there may be more. The control stream goes first: votes and
 // heartbeats that waited behind records would cause elections.
 func (p *peer) push() bool {
-	lane, frame := p.next()
+	stream, frame := p.next()
 	if frame.Own == nil {
 		return false
 	}
-	if !p.send(lane, &frame.Vector) {
+	if !p.send(stream, &frame.Vector) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.lanes[Bulk].unpop(frame) // only bulk frames are refused; next retries once full is cleared
+		p.streams[Bulk].unpop(frame) // only bulk frames are refused; next retries once full is cleared
 		return true
 	}
 	p.x.figures.frames.Add(1)
-	if lane == Bulk {
+	if stream == Bulk {
 		p.room()
 	}
 	return true
 }
 
-func (p *peer) send(lane Lane, frame *wirebuf.Vector) bool {
+func (p *peer) send(stream Lane, frame *wirebuf.Vector) bool {
 	if n, ok := p.x.net.(VectorNetwork); ok {
-		return n.SendVector(p.id, lane, *frame)
+		return n.SendVector(p.id, stream, *frame)
 	}
-	return p.x.net.Send(p.id, lane, frame.Flatten())
+	return p.x.net.Send(p.id, stream, frame.Flatten())
 }
 
 // next takes the frame to send, and writes its head. It returns an empty chunk if there is none.
 func (p *peer) next() (Lane, chunk) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	lane, frame := Control, p.lanes[Control].pop()
+	stream, frame := Control, p.streams[Control].pop()
 	if frame.Own == nil && !p.full {
-		if frame = p.lanes[Bulk].pop(); frame.Own != nil {
-			lane, p.full = Bulk, true
+		if frame = p.streams[Bulk].pop(); frame.Own != nil {
+			stream, p.full = Bulk, true
 		}
 	}
 	if frame.Own == nil {
-		return lane, frame
+		return stream, frame
 	}
 	h := head{session: p.x.session, fragment: frame.fragment}
 	p.x.sign(&h, p.id)
 	h.put(frame.Own)
-	return lane, frame
+	return stream, frame
 }
 
-// room lets the bulk lane go on.
+// room lets the bulk stream go on.
 func (p *peer) room() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -210,5 +210,5 @@ func (p *peer) forget(up bool) {
 	p.reassembly.drop()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.lanes, p.full, p.up = [2]outbox{}, false, up
+	p.streams, p.full, p.up = [2]outbox{}, false, up
 }

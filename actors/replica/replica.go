@@ -72,7 +72,7 @@ type Config struct {
 	// send it its backlog; nil: none does. It must not block.
 	Paused func(id uint64) bool
 	// Unfit says that this member should not lead while another can: its disk is slow, or
-	// its owner keeps failing; nil: never. It must not block. See GiveWay.
+	// its owner keeps failing; nil: never. It must not block. See TransferToFit.
 	Unfit func() bool
 	// Stalled is told that the member has transferred leadership because its entries did not reach
 	// the followers. It may be nil, and must not block.

@@ -21,7 +21,7 @@ type sickness struct {
 	waiting  []func()
 
 	dropsEntries bool // its heartbeats arrive, its entries do not
-	stalls       int  // how often it has given way for that
+	stalls       int  // how often it has transferred leadership for that
 
 	corrupt map[persistence.EntryID]bool // reads of these fail
 	repairs int
@@ -48,7 +48,7 @@ func (h *host) watchdog() {
 			}
 		}
 	case !h.stuck:
-		h.do(func() { h.member.GiveWay(func(id uint64) bool { return !h.w.hosts[id].unfit() }) })
+		h.do(func() { h.member.TransferToFit(func(id uint64) bool { return !h.w.hosts[id].unfit() }) })
 	}
 	h.w.at(h.w.now+second, h.watchdog)
 }

@@ -8,27 +8,27 @@ import (
 
 // Raft replaces only a leader that falls silent. One with a stalled disk still sends heartbeats,
 // and one whose owner is stuck while the group is quiescent is not expected to send any. The
-// node's watchdog finds both, and calls GiveWay or sends WakeUp.
+// node's watchdog finds both, and calls TransferToFit or sends WakeUp.
 
 const (
 	// deferTicks is how long an unfit member leaves an election to the others. Then it
 	// campaigns: it may be the only one with every committed entry.
 	deferTicks = 5 * electionTicks
-	// giveWayTicks is the time between two attempts. Each blocks proposals for up to electionTicks.
-	giveWayTicks = 2 * electionTicks
+	// transferPauseTicks is the time between two attempts. Each blocks proposals for up to electionTicks.
+	transferPauseTicks = 2 * electionTicks
 )
 
 // fitness counts the ticks that decide when an unfit member acts. Invariant: unfitness alone keeps
 // a member from campaigning for deferTicks at most.
 type fitness struct {
 	*env
-	peers *reachability
-	quiet *quiescence
-	stall *stall
+	peers      *reachability
+	quiescence *quiescence
+	stall      *stall
 
 	leaderless int // since a leader was known
-	pause      int // until GiveWay may try again
-	// retry is the argument of a GiveWay that found nobody. Raft forgets who is active once a
+	pause      int // until TransferToFit may try again
+	// retry is the argument of a TransferToFit that found nobody. Raft forgets who is active once a
 	// second, and a watchdog with the same period may always call just after that.
 	retry func(id uint64) bool
 }
@@ -37,7 +37,7 @@ type fitness struct {
 func (f *fitness) tickRaft(idle bool) {
 	f.pause = max(f.pause-1, 0)
 	if f.retry != nil {
-		f.giveWay(f.retry)
+		f.transferToFit(f.retry)
 		f.retry = nil
 	}
 	if f.node.lead != raft.None {
@@ -55,31 +55,31 @@ func (f *fitness) defersTo(msg *raftpb.Message) bool {
 	return msg.GetType() == raftpb.MsgPreVote && f.leaderless < deferTicks && (f.stall.abstain > 0 || f.conf.unfit())
 }
 
-// GiveWay transfers leadership to the most up-to-date voter that is fit, if one is nearly caught
+// TransferToFit transfers leadership to the most up-to-date voter that is fit, if one is nearly caught
 // up. That needs no write on this node. The owner calls it again and again while it is unfit.
 // Turn has to be called next.
-func (m *Member) GiveWay(fit func(id uint64) bool) { m.fitness.giveWay(fit) }
+func (m *Member) TransferToFit(fit func(id uint64) bool) { m.fitness.transferToFit(fit) }
 
-func (f *fitness) giveWay(fit func(id uint64) bool) {
+func (f *fitness) transferToFit(fit func(id uint64) bool) {
 	if f.node.RawNode == nil || !f.node.leading() {
 		return
 	}
 	if f.pause > 0 {
-		f.quiet.wake() // only ticks end the pause
+		f.quiescence.wake() // only ticks end the pause
 		return
 	}
 	best, match := uint64(raft.None), uint64(0)
 	f.node.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
-		follows := p.State == tracker.StateReplicate && (p.RecentActive || f.quiet.on) && !f.peers.silent[id]
+		follows := p.State == tracker.StateReplicate && (p.RecentActive || f.quiescence.on) && !f.peers.silent[id]
 		if id != f.conf.ID && kind != raft.ProgressTypeLearner && follows && p.Match > match && fit(id) {
 			best, match = id, p.Match
 		}
 	})
 	if best != raft.None && match+messagesBehind >= f.node.BasicStatus().GetCommit() {
-		f.pause = giveWayTicks
-		f.quiet.wake()
+		f.pause = transferPauseTicks
+		f.quiescence.wake()
 		f.node.TransferLeader(best)
-	} else if !f.quiet.on { // a quiescent member gets no tick soon
+	} else if !f.quiescence.on { // a quiescent member gets no tick soon
 		f.retry = fit
 	}
 }

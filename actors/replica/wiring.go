@@ -12,7 +12,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// env is what every part may use. A part that needs another one has a field for it.
+// env is what every component may use. One that needs another one has a field for it.
 type env struct {
 	conf   Config
 	state  *raftstate.State
@@ -22,7 +22,7 @@ type env struct {
 	failed error // once it is set, every Turn returns it, and the owner must open the member again
 }
 
-// newMember connects the parts. Each uses only those above it.
+// newMember connects the components. Each uses only those above it.
 func newMember(c Config, state *raftstate.State) *Member {
 	if c.Records == nil {
 		c.Records = func([]byte) (int, int64) { return 0, 0 }
@@ -50,7 +50,7 @@ func newMember(c Config, state *raftstate.State) *Member {
 	m.leaders = leaderCheck{env: e}
 	m.quiet = quiescence{env: e, writer: &m.writer, peers: &m.peers, handshake: &m.handshake}
 	m.stall = stall{env: e}
-	m.fitness = fitness{env: e, peers: &m.peers, quiet: &m.quiet, stall: &m.stall}
+	m.fitness = fitness{env: e, peers: &m.peers, quiescence: &m.quiet, stall: &m.stall}
 	m.storage = storage{State: state, env: e, membership: &m.membership}
 	m.sparse = sparseReceiver{env: e}
 	return m

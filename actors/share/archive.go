@@ -106,7 +106,7 @@ func (a *Actor) lettersWritten(m lettersWritten) {
 	a.writeLetters(p)
 }
 
-// split cuts runs after their first count records.
+// split divides runs after their first count records.
 func split(runs []Run, count int64) (head, rest []Run) {
 	for ; count > 0; runs = runs[1:] {
 		r := runs[0]

@@ -52,7 +52,7 @@ func dlqLetters(q *deadletter.Queue) (letters []deadletter.Letter) {
 	return letters
 }
 
-func TestDLQOnlyTheFailingEventsOfABatchAreGivenUp(t *testing.T) {
+func TestDLQOnlyTheFailingEventsOfABatchBecomeDeadLetters(t *testing.T) {
 	tier.Slow(t)
 	for _, kind := range []string{"memory", "file"} {
 		onStage(t, func(t *testing.T, s *stage) {
@@ -132,8 +132,8 @@ func TestDLQAFullQueuePausesItsSinkUntilThereIsRoom(t *testing.T) {
 		s.fill(c, 0, 30)
 		r, q := dlqStart(s, c, 0, deadletter.Limit{MaxBytes: 1}, "k1")
 		<-time.After(time.Minute)
-		if part, held := s.part("sink/k1"), s.Inspect(c).Held; part.State != supervise.Backoff || !strings.Contains(part.Reason, "queue is full") || held != 20 {
-			t.Errorf("the sink is %s (%s), and the channel holds %d; want the first batch committed", part.State, part.Reason, held)
+		if status, held := s.part("sink/k1"), s.Inspect(c).Held; status.State != supervise.Backoff || !strings.Contains(status.Reason, "queue is full") || held != 20 {
+			t.Errorf("the sink is %s (%s), and the channel holds %d; want the first batch committed", status.State, status.Reason, held)
 		}
 		q.SetLimit(deadletter.Limit{})
 		s.empty(c)

@@ -19,7 +19,7 @@ func (o *outlet) injectedError() error {
 	return o.d.Tree.Faults().DeliveryError(o.d.Agent, o.d.Name, o.Name)
 }
 
-// disturbed tells a sink that takes many leases in one turn to end it, so that a fault applies.
+// disturbed tells a sink that takes many batches in one turn to end it, so that a fault applies.
 func (o *outlet) disturbed() bool {
 	faults := o.d.Tree.Faults()
 	return faults != nil && (faults.Paused(o.d.self.Id) || faults.FailureShare(o.d.Agent, o.d.Name, o.Name) > 0)

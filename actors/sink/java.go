@@ -38,7 +38,7 @@ func (d *drain) startProcessor(ctx context.Context) (stop func(), err error) {
 	return j.plugin.Close, nil
 }
 
-// javaTurn is turn for a Java sink, whose transactions need not match the leases.
+// javaTurn is turn for a Java sink, whose transactions need not match the batches that it takes.
 func (d *drain) javaTurn(ctx context.Context, i int, sink *java.Sink) error {
 	o, shared := d.members[i], len(d.members) > 1
 	turn, err := sink.Begin(ctx, shared)
@@ -83,29 +83,29 @@ func (d *drain) javaTurn(ctx context.Context, i int, sink *java.Sink) error {
 // noteFailure tells the isolation of the events that the sink has not committed.
 func (f *offered) noteFailure(err error) {
 	records := -f.committed
-	for i := range f.leases {
-		records += f.leases[i].Records
+	for i := range f.taken {
+		records += f.taken[i].Records
 	}
 	if records > 0 {
-		f.isolation.failed(&f.leases[0], records, err)
+		f.isolation.failed(&f.taken[0], records, err)
 	}
 }
 
-// offered are the leases that a Java sink has a copy of, oldest first.
+// offered are the uncommitted batches that a Java sink has a copy of, oldest first.
 type offered struct {
 	*outlet
-	leases     []channel.Lease // without their views
-	committed  int             // records of the first lease
-	skipped    []java.Skipped  // with positions from the start of the first lease
+	taken      []channel.Lease // without their views
+	committed  int             // records of the first batch
+	skipped    []java.Skipped  // with positions from the start of the first batch
 	progressed bool
 }
 
-// run offers next, and more leases as the sink asks for them, until it has committed them all.
+// run offers next, and more batches as the sink asks for them, until it has committed them all.
 func (f *offered) run(ctx context.Context, turn *java.Turn, next *channel.Lease) error {
 	for {
 		progress, err := f.offer(turn, next)
 		f.settle(progress)
-		if err != nil || len(f.leases) == 0 {
+		if err != nil || len(f.taken) == 0 {
 			return err
 		}
 		if ctx.Err() != nil {
@@ -128,14 +128,14 @@ func (f *offered) offer(turn *java.Turn, l *channel.Lease) (java.Progress, error
 	}
 	defer l.Release()
 	f.Counters.EventDrainAttempt.Add(int64(l.Records))
-	f.leases = append(f.leases, channel.Lease{
+	f.taken = append(f.taken, channel.Lease{
 		ID: l.ID, Life: l.Life, Epoch: l.Epoch, First: l.First, Records: l.Records, Bytes: l.Bytes, Places: slices.Clone(l.Places),
 		Origin: l.Origin,
 	})
 	return turn.Offer(l.Views)
 }
 
-// more takes another lease, or nil. A channel that fails counts as empty, until the next turn's take.
+// more takes another batch, or nil. A channel that fails counts as empty, until the next turn's take.
 func (f *offered) more(ctx context.Context, patient bool) *channel.Lease {
 	if f.isolation.suspects > 0 || f.d.Paused.Load() || f.disturbed() {
 		return nil
@@ -153,7 +153,7 @@ func (f *offered) more(ctx context.Context, patient bool) *channel.Lease {
 	return l
 }
 
-// settle notes more committed records, and delivers the leases that they complete.
+// settle notes more committed records, and delivers the batches that they complete.
 func (f *offered) settle(p java.Progress) {
 	if p.Committed == 0 {
 		return
@@ -163,10 +163,10 @@ func (f *offered) settle(p java.Progress) {
 		f.skipped = append(f.skipped, s)
 	}
 	f.committed, f.progressed = f.committed+p.Committed, true
-	for len(f.leases) > 0 && f.committed >= f.leases[0].Records {
-		f.committed -= f.leases[0].Records
-		f.complete(&f.leases[0])
-		f.leases = f.leases[1:]
+	for len(f.taken) > 0 && f.committed >= f.taken[0].Records {
+		f.committed -= f.taken[0].Records
+		f.complete(&f.taken[0])
+		f.taken = f.taken[1:]
 	}
 	if f.pending.records > 0 {
 		f.hand()
@@ -194,23 +194,23 @@ func (f *offered) complete(l *channel.Lease) {
 
 // rollBack rolls back what the sink has not committed.
 func (f *offered) rollBack() {
-	if len(f.leases) == 0 {
+	if len(f.taken) == 0 {
 		return
 	}
 	if f.pending.records > 0 {
 		f.commits <- f.cut() // a topic channel's rollback may end the run
 	}
-	f.taker.Rollback(&f.leases[0])
+	f.taker.Rollback(&f.taken[0])
 	if f.committed > 0 {
-		f.retake(&f.leases[0])
+		f.retake(&f.taken[0])
 	}
-	for i := range f.leases[1:] {
-		f.taker.Rollback(&f.leases[i+1])
+	for i := range f.taken[1:] {
+		f.taker.Rollback(&f.taken[i+1])
 	}
 }
 
-// retake settles the committed start of a lease that was just rolled back, since a channel settles
-// only whole leases. If another sink of the channel is faster, those records are delivered twice.
+// retake settles the committed start of a batch that was just rolled back, since a channel settles
+// only whole batches. If another sink of the channel is faster, those records are delivered twice.
 func (f *offered) retake(whole *channel.Lease) {
 	l, err := f.taker.Take(f.committed)
 	if err != nil || l == nil {

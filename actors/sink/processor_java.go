@@ -104,7 +104,7 @@ func (j *javaProcessor) advance() time.Duration {
 	case step == stepBackoff:
 		return javaBackoff
 	case step == stepNone:
-		return time.Millisecond // the drain commits meanwhile
+		return time.Millisecond // the delivery loop commits meanwhile
 	}
 	j.step = step
 	return 0

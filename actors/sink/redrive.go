@@ -112,9 +112,9 @@ type redriveBatch struct {
 	chosen    map[recordID]int // the letter that stands for its copies
 	committed chan struct{}
 
-	waiting []int // letters to offer, by partition
-	leased  int   // of waiting
-	until   time.Time
+	waiting  []int // letters to offer, by partition
+	inFlight int   // of waiting
+	until    time.Time
 }
 
 // newRedriveBatch offers one letter of each record that is ready: the one that was edited last.
@@ -150,12 +150,12 @@ func (b *redriveBatch) begin(now time.Time, inLake func(recordID) bool) {
 
 // over reports whether only the commit is left to do.
 func (b *redriveBatch) over(now time.Time) bool {
-	return b.leased == 0 && (len(b.waiting) == 0 || now.After(b.until) || b.ctx.Err() != nil)
+	return b.inFlight == 0 && (len(b.waiting) == 0 || now.After(b.until) || b.ctx.Err() != nil)
 }
 
-// lease returns the next letters of one partition. marked adds the header by which a destination
+// take returns the next letters of one partition. marked adds the header by which a destination
 // can drop repeats.
-func (b *redriveBatch) lease(limit int, marked bool) *channel.Lease {
+func (b *redriveBatch) take(limit int, marked bool) *channel.Lease {
 	first := b.ids[b.waiting[0]]
 	l := &channel.Lease{First: record.Offset(first.offset), Origin: rewrite.LettersOrigin + first.partition}
 	// A path takes the time of reading if a record has no valid one.
@@ -181,32 +181,32 @@ func (b *redriveBatch) lease(limit int, marked bool) *channel.Lease {
 		l.Records++
 		l.Bytes += len(letter.Body)
 	}
-	b.leased = l.Records
+	b.inFlight = l.Records
 	return l
 }
 
-// failed notes that the sink has made a dead letter of event n of the lease.
+// failed notes that the sink has made a dead letter of event n of the last take.
 func (b *redriveBatch) failed(n int, again *deadletter.Letter) {
 	b.outcomes[b.waiting[n]] = deadletter.Outcome{Status: deadletter.Failed, Code: again.Code, Reason: again.Reason}
 }
 
-// rollBack ends the lease, of which nothing counts.
+// rollBack ends the last take, of which nothing counts.
 func (b *redriveBatch) rollBack() {
-	for _, i := range b.waiting[:b.leased] {
+	for _, i := range b.waiting[:b.inFlight] {
 		b.outcomes[i] = deadletter.Outcome{}
 	}
-	b.leased = 0
+	b.inFlight = 0
 }
 
-// delivered ends the lease, and returns its records that have not failed.
+// delivered ends the last take, and returns its records that have not failed.
 func (b *redriveBatch) delivered() (ids []recordID) {
-	for _, i := range b.waiting[:b.leased] {
+	for _, i := range b.waiting[:b.inFlight] {
 		if b.outcomes[i].Status == deadletter.Pending {
 			b.outcomes[i].Status = deadletter.Delivered
 			ids = append(ids, b.ids[i])
 		}
 	}
-	b.waiting, b.leased = b.waiting[b.leased:], 0
+	b.waiting, b.inFlight = b.waiting[b.inFlight:], 0
 	return ids
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
-// realSink is the production sink for which an outlet's sink stands in: see package rehearsal.
+// realSink is the production sink for which a group member's sink stands in: see package rehearsal.
 // It keeps no state between runs. Outside sluice test it is nil.
 type realSink struct {
 	sink    api.Sink

@@ -30,7 +30,7 @@ type supply interface {
 	keep(ctx context.Context, state api.State) error
 	// delivered adds l, which the sink has written, to what is pending.
 	delivered(l *channel.Lease, pending *uncommitted)
-	// position is that after everything delivered, if commits go by position and not by lease.
+	// position is that after everything delivered, if commits go by position and not by batch.
 	position() topicreader.Position
 	commit(asker *ask.Asker, p uncommitted, state api.State) error
 }
@@ -43,8 +43,8 @@ func (d *drain) supplyOf(m *Member) supply {
 	return &queueSupply{Taker: taker, spec: d.Spec, member: m}
 }
 
-// queueSupply is the supply of a channel that hands out leases. The sink's state is in
-// the node's store.
+// queueSupply is the supply of a channel that hands out batches and commits them by id. The sink's
+// state is in the node's store.
 type queueSupply struct {
 	*channel.Taker
 	spec   *Spec

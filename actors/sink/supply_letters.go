@@ -30,7 +30,7 @@ type lakeSink interface {
 }
 
 // letterSupply is a topicSupply that also offers redriven dead letters, ahead of the topic's
-// records. No lease of letters is out together with another lease.
+// records. While letters are taken and not delivered, nothing else is.
 //
 // For a lake it commits which records are written, together with their files. So all copies of a
 // letter but one are dropped, whichever node or run wrote them.
@@ -41,7 +41,7 @@ type letterSupply struct {
 
 	landed *landed.Set // nil unless the sink is a lake
 
-	// Of the last lease:
+	// Of the last take:
 	views        []record.View   // which hold no references
 	dead         []record.Offset // the places of its dead letters
 	unidentified bool            // the sink made a letter of an event of its own
@@ -66,7 +66,7 @@ func (t *letterSupply) Take(limit int) (l *channel.Lease, err error) {
 	case t.batch == nil:
 		l, err = t.topicSupply.Take(limit)
 	case !t.out && len(t.passed) == 0 && !t.redriving() && !t.batch.over(time.Now()):
-		l = t.batch.lease(limit, t.landed == nil)
+		l = t.batch.take(limit, t.landed == nil)
 	}
 	if l != nil {
 		t.views = append(t.views[:0], l.Views...)
@@ -99,8 +99,8 @@ func (t *letterSupply) Linger(ctx context.Context, records int, wait time.Durati
 	}
 }
 
-// redriving reports whether a lease of letters is out.
-func (t *letterSupply) redriving() bool { return t.batch != nil && t.batch.leased > 0 }
+// redriving reports whether letters are taken and not delivered.
+func (t *letterSupply) redriving() bool { return t.batch != nil && t.batch.inFlight > 0 }
 
 func (t *letterSupply) Await(ctx context.Context) error {
 	if t.batch == nil {
@@ -119,7 +119,7 @@ func (t *letterSupply) Rollback(l *channel.Lease) {
 	t.topicSupply.Rollback(l)
 }
 
-// identify notes a dead letter of event i of the last lease, and gives it its Record.
+// identify notes a dead letter of event i of the last take, and gives it its Record.
 func (t *letterSupply) identify(l *deadletter.Letter, slab *record.Slab, i int) {
 	view := sort.Search(len(t.views), func(n int) bool { return t.views[n].First+t.views[n].Count > i })
 	if view == len(t.views) || t.views[view].Slab != slab {
@@ -130,13 +130,13 @@ func (t *letterSupply) identify(l *deadletter.Letter, slab *record.Slab, i int) 
 		t.batch.failed(i, l)
 		return
 	}
-	place := t.lease.Places[view] + record.Offset(i-t.views[view].First)
+	place := t.taken.Places[view] + record.Offset(i-t.views[view].First)
 	slot, offset := topicreader.Locate(place)
 	l.Record = t.session.Poll() + pollSeparator + recordID{t.session.PartitionID(slot), offset}.String()
 	t.dead = append(t.dead, place)
 }
 
-// returnsLetters reports whether the dead letters of the last lease go back to whoever redrove
+// returnsLetters reports whether the dead letters of the last take go back to whoever redrove
 // them, and not to the sink's queue. It works on nil.
 func (t *letterSupply) returnsLetters() bool { return t != nil && t.redriving() && !t.unidentified }
 
@@ -156,7 +156,7 @@ func (t *letterSupply) delivered(l *channel.Lease, pending *uncommitted) {
 	}
 }
 
-// noteLanded notes the records of a lease of the topic, and transaction markers, which must not cost
+// noteLanded notes the records of a batch of the topic, and transaction markers, which must not cost
 // a range each. Any other gap may have had a record, of which a failed run's letter is all that is left.
 func (t *letterSupply) noteLanded(l *channel.Lease) {
 	skipped := t.inbox.lake.Skipped()

@@ -21,11 +21,11 @@ type topicSupply struct {
 
 	session *topicreader.Session // nil until state has succeeded
 	unwatch func() bool
-	lease   channel.Lease
+	taken   channel.Lease
 
 	// A Java sink takes again before it has delivered. The session then advances ahead of it.
-	out    bool                   // the last lease is neither delivered nor passed
-	passed []topicreader.Position // after each such lease, oldest first
+	out    bool                   // the last batch is neither delivered nor passed
+	passed []topicreader.Position // after each such batch, oldest first
 	behind topicreader.Position   // before the first of them
 }
 
@@ -99,13 +99,13 @@ func (t *topicSupply) Take(limit int) (*channel.Lease, error) {
 		t.session.Advance()
 		t.out, t.passed = false, append(t.passed, t.session.Position())
 	}
-	b := topicreader.Batch{Places: t.lease.Places[:0]}
+	b := topicreader.Batch{Places: t.taken.Places[:0]}
 	if t.session.Peek(&b, limit); b.Records == 0 {
 		return nil, nil
 	}
-	t.lease = channel.Lease{First: b.Places[0], Records: b.Records, Bytes: b.Bytes, Views: b.Views, Places: b.Places, Origin: t.session.Origin(), Cut: b.Records < limit && t.session.More()}
+	t.taken = channel.Lease{First: b.Places[0], Records: b.Records, Bytes: b.Bytes, Views: b.Views, Places: b.Places, Origin: t.session.Origin(), Cut: b.Records < limit && t.session.More()}
 	t.out = true
-	return &t.lease, nil
+	return &t.taken, nil
 }
 
 func (t *topicSupply) Await(ctx context.Context) error {

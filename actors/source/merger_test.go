@@ -24,7 +24,7 @@ func TestSmallBatchesOfAStreamAreMerged(t *testing.T) {
 		"a halt":                       {"a1 a2 a3 halt", "a1 a2a3"},
 		"a rebalance":                  {"a1 a2 a3 suspend a4", "a1 a2a3 a4"},
 		"a stored checkpoint":          {"a1 s1 s2 s3 s4 sleep", "a1 s1 s2 s3s4"},
-		"a stream that begins anew":    {"a1 anew s1 s2 sleep", "a1  s1s2"},
+		"a stream that restarts":       {"a1 restart s1 s2 sleep", "a1  s1s2"},
 		"a position that goes back":    {"a1 a5 a2 sleep", "a1 a5 a2"},
 		"nothing passes a refused one": {"a1 x1 a2 sleep a3 halt", "a1"},
 	} {
@@ -65,7 +65,7 @@ func runMerger(t *testing.T, script string) string {
 			time.Sleep(m.Wait)
 		case "halt":
 			end(runloop.ErrHalted)
-		case "anew":
+		case "restart":
 			_ = m.Emit(ctx, record.NewSlab(0), api.Checkpoint{Stream: "s", Anew: true})
 		case "suspend":
 			m.Suspend()

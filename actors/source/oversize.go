@@ -17,8 +17,8 @@ func (e *emitter) tooLarge(s share) bool {
 
 func (e *emitter) oversized(p *plan) bool { return slices.ContainsFunc(p.required, e.tooLarge) }
 
-// cutBySize is cut for a plan with a share that is too large for the store.
-func (e *emitter) cutBySize(p *plan) [][]share {
+// splitBySize is emitter.cut for a plan with a share that is too large for the store.
+func (e *emitter) splitBySize(p *plan) [][]share {
 	for _, s := range p.required {
 		for i, batch := range e.piecesOf(s) {
 			if i == len(p.pieces) {
@@ -31,7 +31,7 @@ func (e *emitter) cutBySize(p *plan) [][]share {
 	return p.pieces
 }
 
-// piecesOf cuts a share into batches that its channel takes.
+// piecesOf splits a share into batches that its channel takes.
 func (e *emitter) piecesOf(s share) (pieces []*record.Slab) {
 	c := e.Channels[s.channel]
 	from, bytes := 0, 0

@@ -186,7 +186,7 @@ func (e *emitter) cut(p *plan) [][]share {
 		n = max(n, (s.batch.Len()+capacity-1)/capacity)
 	}
 	if e.oversized(p) {
-		return e.cutBySize(p)
+		return e.splitBySize(p)
 	}
 	if n == 1 {
 		p.pieces = append(p.pieces, p.required)

@@ -7,8 +7,8 @@ import (
 	"github.com/sluicehq/sluice/internal/faultpoint"
 )
 
-// PausedRemark is the Remark of an actor while it is paused.
-const PausedRemark = "paused by sluice chaos"
+// PausedWarning is the Remark of an actor while it is paused.
+const PausedWarning = "paused by sluice chaos"
 
 // downReason is the Reason of an actor that KeepDown has killed.
 const downReason = "killed by sluice chaos"

@@ -13,27 +13,27 @@ import (
 	"github.com/sluicehq/sluice/actors/supervise"
 )
 
-// faultsWitness is a child that records what it receives.
-type faultsWitness struct {
+// faultsRecorder is a child that records what it receives.
+type faultsRecorder struct {
 	*house
 	path string
 	got  []string
 }
 
-func faultsInHouse(t *testing.T, fn func(t *testing.T, w *faultsWitness)) {
+func faultsInHouse(t *testing.T, fn func(t *testing.T, w *faultsRecorder)) {
 	t.Helper()
 	inHouse(t, supervise.Default, func(t *testing.T, h *house) {
 		h.tree.EnableFaults()
-		w := &faultsWitness{house: h}
+		w := &faultsRecorder{house: h}
 		w.path = h.hires("c", func(ctx actor.Context) { w.got = append(w.got, fmt.Sprintf("%T", ctx.Message())) })
 		w.got = nil
 		fn(t, w)
 	})
 }
 
-func (w *faultsWitness) send(msg any) { w.system.Root.Send(w.system.NewLocalPID(w.path), msg) }
+func (w *faultsRecorder) send(msg any) { w.system.Root.Send(w.system.NewLocalPID(w.path), msg) }
 
-func (w *faultsWitness) expect(want ...string) {
+func (w *faultsRecorder) expect(want ...string) {
 	w.t.Helper()
 	synctest.Wait()
 	if !slices.Equal(w.got, want) {
@@ -42,7 +42,7 @@ func (w *faultsWitness) expect(want ...string) {
 	w.got = nil
 }
 
-func (w *faultsWitness) started(heal func(), err error) func() {
+func (w *faultsRecorder) started(heal func(), err error) func() {
 	w.t.Helper()
 	if err != nil {
 		w.t.Fatal(err)
@@ -51,13 +51,13 @@ func (w *faultsWitness) started(heal func(), err error) func() {
 }
 
 func TestFaultsPauseHoldsMessagesUntilEveryPauseAboveHasEnded(t *testing.T) {
-	faultsInHouse(t, func(t *testing.T, w *faultsWitness) {
+	faultsInHouse(t, func(t *testing.T, w *faultsRecorder) {
 		resumeParent, resumeChild := w.started(w.tree.Pause("p")), w.started(w.tree.Pause(w.path))
 		w.send(1)
 		w.send("two")
 		resumeChild()
 		w.expect()
-		if p, _ := w.tree.Get(w.path); p.Remark != supervise.PausedRemark || p.Mailbox != 2 {
+		if p, _ := w.tree.Get(w.path); p.Remark != supervise.PausedWarning || p.Mailbox != 2 {
 			t.Errorf("remark %q and %d messages waiting, want a paused actor with 2", p.Remark, p.Mailbox)
 		}
 		resumeParent()
@@ -69,7 +69,7 @@ func TestFaultsPauseHoldsMessagesUntilEveryPauseAboveHasEnded(t *testing.T) {
 }
 
 func TestFaultsAPausedActorStopsAndItsSuccessorIsPaused(t *testing.T) {
-	faultsInHouse(t, func(_ *testing.T, w *faultsWitness) {
+	faultsInHouse(t, func(_ *testing.T, w *faultsRecorder) {
 		resume := w.started(w.tree.Pause(w.path))
 		w.system.Root.Stop(w.system.NewLocalPID(w.path))
 		w.expect("*actor.Stopping", "*actor.Stopped")
@@ -82,7 +82,7 @@ func TestFaultsAPausedActorStopsAndItsSuccessorIsPaused(t *testing.T) {
 }
 
 func TestFaultsKeepDownStartsTheActorOnlyWhenRevived(t *testing.T) {
-	faultsInHouse(t, func(t *testing.T, w *faultsWitness) {
+	faultsInHouse(t, func(t *testing.T, w *faultsRecorder) {
 		for range supervise.Default.GiveUp + 1 { // it never counts towards FAILED
 			revive := w.started(w.tree.KeepDown(w.path, time.Now().Add(time.Second)))
 			w.expect("*actor.Restarting")
@@ -102,7 +102,7 @@ func TestFaultsKeepDownStartsTheActorOnlyWhenRevived(t *testing.T) {
 }
 
 func TestFaultsAnActorThatIsKeptDownStops(t *testing.T) {
-	faultsInHouse(t, func(_ *testing.T, w *faultsWitness) {
+	faultsInHouse(t, func(_ *testing.T, w *faultsRecorder) {
 		revive := w.started(w.tree.KeepDown(w.path, time.Now().Add(time.Hour)))
 		w.expect("*actor.Restarting")
 		w.system.Root.Stop(w.system.NewLocalPID(w.path))

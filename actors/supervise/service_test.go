@@ -27,8 +27,8 @@ func TestAKilledServiceDoesNotWorkDuringItsBackoff(t *testing.T) {
 			t.Fatal(err)
 		}
 		synctest.Wait() // no time passes, so the backoff lasts
-		if part, err := tree.Get("loop"); err != nil || part.State != supervise.Backoff {
-			t.Fatalf("the service is %s, %v; want it in backoff", part.State, err)
+		if status, err := tree.Get("loop"); err != nil || status.State != supervise.Backoff {
+			t.Fatalf("the service is %s, %v; want it in backoff", status.State, err)
 		}
 		if s.Current().Proceed() {
 			t.Error("the run goes on")

@@ -259,7 +259,7 @@ func (t *Tree) list(path string) []Part {
 				view.Client = new(p.client())
 			}
 			if t.faults.Paused(id) {
-				view.Remark = PausedRemark
+				view.Remark = PausedWarning
 			}
 			list = append(list, view)
 		}

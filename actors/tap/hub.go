@@ -230,8 +230,8 @@ func (e *sample) event(seq int64, at time.Time) (_ Event, bytes int) {
 		bytes += len(h.Key) + len(h.Value) + headerCost
 	}
 	text := e.Value
-	for cut := 1; len(e.Value) < e.size && cut < utf8.UTFMax && !utf8.Valid(text); cut++ {
-		text = e.Value[:len(e.Value)-cut] // truncation may have split a character
+	for back := 1; len(e.Value) < e.size && back < utf8.UTFMax && !utf8.Valid(text); back++ {
+		text = e.Value[:len(e.Value)-back] // truncation may have split a character
 	}
 	if utf8.Valid(text) {
 		out.Body = string(text)

@@ -307,7 +307,7 @@ func (s *sampler) refill(elapsed time.Duration) {
 	}
 }
 
-// truncate cuts the event to what is shown of it.
+// truncate shortens the event to what is shown of it.
 func (e *sample) truncate() {
 	if len(e.Value) > bodyMax {
 		e.Value, e.truncated = e.Value[:bodyMax], true

@@ -3,7 +3,7 @@ package channelstate
 import "slices"
 
 // Extend adds up to limit of the next records to l, which Take has just returned, and reports
-// whether there were any. A lease keeps its ascending order and its one epoch, and still ends
+// whether there were any. l keeps its ascending order and its one epoch, and still ends
 // with a Large chunk.
 func (q *Queue) Extend(l *Lease, limit int) bool {
 	if limit <= 0 || l.Chunks[len(l.Chunks)-1].Large {

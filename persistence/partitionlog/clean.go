@@ -28,7 +28,7 @@ type Cleaner struct {
 	now     int64
 	last    func(id int64) (Producer, bool)
 	aborted []Aborted // by their first offsets
-	cuts    Cuts
+	cuts    HiddenRanges
 	txns    txnWalk
 	keep    []bool
 	// unreadable are the batches that Clean has kept because it cannot read them.
@@ -245,7 +245,7 @@ func (c *Cleaner) filterRecords(b record.Batch, records []byte, hold bool, buf [
 
 // txnWalk follows the transactions of a log from batch to batch.
 type txnWalk struct {
-	cuts      Cuts
+	cuts      HiddenRanges
 	rest      []Aborted      // not yet begun
 	aborted   map[int64]bool // begun and aborted: whether a batch was seen
 	committed map[int64]bool // begun and committed, as far as batches were seen

@@ -35,7 +35,7 @@ type Compaction struct {
 	// stay, because a replica or a topic channel needs them; 0: none do.
 	KeepDeletesFrom uint64
 	// Cuts, if not nil, are removed, and supersede nothing.
-	Cuts *Cuts
+	Cuts *HiddenRanges
 }
 
 func (c Compaction) keepsDeletes(e persistence.Entry) bool {

@@ -75,8 +75,8 @@ const (
 	sparseMin = 1024
 )
 
-// gapScan tracks the gaps of a log by its entries, and reads only the few batches that these leave in
-// doubt. What cannot be read counts as records; the log reports its damage itself.
+// gapScan tracks the gaps of a log by its entries, and reads only the few batches for which the entries
+// do not tell. What cannot be read counts as records; the log reports its damage itself.
 type gapScan struct {
 	offsetgap.Tracker
 	log Reader

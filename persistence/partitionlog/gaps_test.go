@@ -22,7 +22,7 @@ func TestGapsAreTheSameAfterAnyRestart(t *testing.T) {
 	log.add(record.Blank(0, 2, -1))
 	log.add(marker(-1, -1))
 	log.add(numbered(nobody, 1, 1)) // 15
-	log.next = wide                 // a void
+	log.next = wide                 // an offset gap
 	log.add(record.Blank(0, 1, 3))
 	log.add(numbered(nobody, 4, 1))
 	log.next = 2 * wide

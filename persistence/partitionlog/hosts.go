@@ -9,7 +9,7 @@ type HostPosition struct {
 // HostPositions returns the committed ones, in any order.
 func (s *State) HostPositions() (all []HostPosition) {
 	for id, p := range s.producers { // batches of Kafka sinks are never packed
-		if id >= hostFeederMin && p.count > 0 {
+		if id >= hostProducerIDMin && p.count > 0 {
 			all = append(all, HostPosition{id, p.position(), p.lastTime})
 		}
 	}
@@ -19,7 +19,7 @@ func (s *State) HostPositions() (all []HostPosition) {
 // RestoreHost notes a position whose batch is only in the tier. It takes none back, and ignores
 // one that no host can have.
 func (s *State) RestoreHost(h HostPosition) {
-	if committed, _ := s.Fed(h.ID); h.ID < hostFeederMin || h.Position <= committed || h.Position > PositionMax {
+	if committed, _ := s.Fed(h.ID); h.ID < hostProducerIDMin || h.Position <= committed || h.Position > PositionMax {
 		return
 	}
 	epoch, sequence := FeederSequence(h.Position)

@@ -26,8 +26,8 @@ func (s *State) ForgetProducers(at record.Offset) { s.forgetAt(at, false) }
 // clusters, and after a failover they ask which of their last batches have arrived.
 func (s *State) ForgetClients(at record.Offset) { s.forgetAt(at, true) }
 
-// hostFeederMin is the least id of an edge host's sink.
-const hostFeederMin = feederBit | 1<<61
+// hostProducerIDMin is the least id of an edge host's sink.
+const hostProducerIDMin = feederBit | 1<<61
 
 func (s *State) forgetAt(at record.Offset, keepHosts bool) {
 	if s.behind != nil {
@@ -38,7 +38,7 @@ func (s *State) forgetAt(at record.Offset, keepHosts bool) {
 	}
 	kept := map[int64]*producer{}
 	for id, p := range s.producers { // batches of Kafka sinks are never packed
-		if keepHosts && id >= hostFeederMin && p.txnFirst < 0 {
+		if keepHosts && id >= hostProducerIDMin && p.txnFirst < 0 {
 			kept[id] = p
 		}
 	}

@@ -75,7 +75,7 @@ func (h *agentHost) releaseRenamed(ctx context.Context, old, next *topologies.To
 		switch {
 		case heir >= 0 && next.Agents[heir].Name != a.Name:
 			h.env.Log.Info("agent renamed", "agent", next.Agents[heir].Name, "from", a.Name)
-			running.Handover(ctx)
+			running.StopForRename(ctx)
 			h.mu.Lock()
 			delete(h.agents, a.Name)
 			h.mu.Unlock()

@@ -26,10 +26,10 @@ func (h *agentHost) splits(t *topologies.Topology) (all []topologies.Split) {
 // run before only gets a warning in p: a refusal would keep its node from starting.
 func (h *agentHost) checkSplits(p topologies.Plan, t agent.Identified) error {
 	for _, s := range h.splits(t.Topology) {
-		if !t.HasRun(s.Part()) {
+		if !t.HasRun(s.ReaderPath()) {
 			return fmt.Errorf("%w: %s; %s", admin.ErrBadConfig, s, topologies.SplitRemedy)
 		}
-		addWarning(p, s.Part(), s.String()+"; "+topologies.SplitRemedy)
+		addWarning(p, s.ReaderPath(), s.String()+"; "+topologies.SplitRemedy)
 	}
 	return nil
 }

@@ -86,7 +86,7 @@ func build(side clientprops.Side, c *clientprops.Client) error {
 	return err
 }
 
-func TestAClampedValueIsRemarkedOn(t *testing.T) {
+func TestAClampedValueGetsAWarning(t *testing.T) {
 	for setting, want := range map[string]string{
 		"connections.max.idle.ms=-1":  "900000 is used",
 		"fetch.max.wait.ms=0":         "10 is used",

@@ -30,7 +30,7 @@ func (l *lexer) warnInvisible(p property) {
 	l.invisible = invisible{}
 }
 
-// shortKey cuts a key to what fits into a message. A key may have swallowed its value,
+// shortKey truncates a key to what fits into a message. A key may have swallowed its value,
 // where an invisible character stands for the separator, so it ends there.
 func shortKey(key string) string {
 	if at, _ := textfile.Invisible(key); at > 0 {

@@ -56,7 +56,7 @@ func (s *Set) Lookup(c Category, typ string) (*Kind, bool) {
 	return k, k != nil
 }
 
-// Set returns the set that k was found in, which also holds the kinds of its parts,
+// Set returns the set that k was found in, which also holds the kinds nested in it,
 // such as a source's interceptors. k may be nil.
 func (k *Kind) Set() *Set {
 	if k == nil {
@@ -185,7 +185,7 @@ type Refusal struct {
 // WithResolver returns the kinds of s, and those that r supplies. s may be nil.
 func (s *Set) WithResolver(r Resolver) *Set {
 	out := &Set{byCategory: map[Category][]*Kind{}, resolver: r}
-	for _, category := range []Category{Source, Sink, Interceptor, Processor} { // those whose parts it may supply
+	for _, category := range []Category{Source, Sink, Interceptor, Processor} { // those whose nested components it may supply
 		for _, k := range s.All(category) {
 			out.byCategory[category] = append(out.byCategory[category], out.adopt(*k))
 		}

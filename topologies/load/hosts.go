@@ -60,7 +60,7 @@ var javaClass = regexp.MustCompile(`\b(\w+\.)+[A-Z]\w*`)
 // ExtractAgent returns a YAML file for each of files that defines a part of the agent. They hold
 // nothing else: no other agent, no topic, no comment, and not its placement.
 func ExtractAgent(files []flume.File, agent string) (texts []string, err error) {
-	var parts []*yaml.Node
+	var definitions []*yaml.Node
 	var compat *yaml.Node
 	for _, f := range files {
 		root, fault := ParseYAML(f.Name, f.Data)
@@ -68,18 +68,18 @@ func ExtractAgent(files []flume.File, agent string) (texts []string, err error) 
 			return nil, errors.New(fault.String())
 		}
 		compat = cmp.Or(field(root, "compat"), compat)
-		if part := field(field(root, "agents"), agent); part != nil {
-			parts = append(parts, part)
+		if definition := field(field(root, "agents"), agent); definition != nil {
+			definitions = append(definitions, definition)
 		}
 	}
 	room := yamlMax
-	for _, part := range parts {
+	for _, definition := range definitions {
 		root, agents, body := newMapping(), newMapping(), newMapping()
 		if root.add("version", scalar("1"), nil); compat != nil {
 			root.add("compat", bare(compat, &room), nil)
 		}
 		for _, section := range sections {
-			if n := field(part, section); n != nil {
+			if n := field(definition, section); n != nil {
 				body.add(section, bare(n, &room), nil)
 			}
 		}

@@ -159,15 +159,15 @@ func TestImportIgnoresAWriteTornAtAnyByte(t *testing.T) {
 	whole, err := os.ReadFile(path)
 	must(t, err)
 	end := bytes.LastIndexByte(whole, 0) + 1
-	for cut := end - commitBytes; cut < end; cut++ {
+	for size := end - commitBytes; size < end; size++ {
 		for _, rest := range [][]byte{nil, whole[end:], make([]byte, 4096)} {
-			if cut >= end-4 && len(rest) > 0 && rest[0] == 0 {
+			if size >= end-4 && len(rest) > 0 && rest[0] == 0 {
 				continue // the record ends with zeros, so it is whole
 			}
-			must(t, os.WriteFile(path, slices.Concat(whole[:cut], rest), 0o600))
+			must(t, os.WriteFile(path, slices.Concat(whole[:size], rest), 0o600))
 			got, _, err := readAll(t, c, Options{})
 			if err != nil || len(got) != len(want)+3 || !slices.Equal(got[3:], want) {
-				t.Fatalf("cut %d bytes before the end, then %d more: %v, %q", end-cut, len(rest), err, got)
+				t.Fatalf("cut %d bytes before the end, then %d more: %v, %q", end-size, len(rest), err, got)
 			}
 		}
 	}

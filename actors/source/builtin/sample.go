@@ -18,7 +18,7 @@ import (
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
-// SplitSample cuts text into the events that a source with these settings would make of it: it
+// SplitSample splits text into the events that a source with these settings would make of it: it
 // decodes it, unwraps a container's log and joins lines. It lends each a batch of every event, with the
 // number of its first line, and touches nothing else.
 func SplitSample(s topologies.Settings, text []byte, log *slog.Logger, each func(line int, event *record.Slab)) error {
@@ -53,9 +53,9 @@ func SplitSample(s topologies.Settings, text []byte, log *slog.Logger, each func
 		return splitCSV(csv.NewFile(log, nil), text, each)
 	}
 	joining := s
-	for _, part := range topologies.Parts(s.Kind(), s.Values()) {
-		if part.Property.Category == kinds.Deserializer && part.Kind != nil {
-			joining = s.Sub(part.Prefix, part.Kind)
+	for _, nested := range topologies.Parts(s.Kind(), s.Values()) {
+		if nested.Property.Category == kinds.Deserializer && nested.Kind != nil {
+			joining = s.Sub(nested.Prefix, nested.Kind)
 		}
 	}
 	var joiner *multiline.Joiner

@@ -73,7 +73,7 @@ func csvRows(t testing.TB, source topologies.Settings, batch *record.Slab) (rows
 }
 
 const (
-	inDoubt = "this or an earlier line seems to be a header with other columns; " +
+	unsureHeader = "this or an earlier line seems to be a header with other columns; " +
 		"give each layout its own source, and redrive to read such lines by that header"
 	inQuote = "the line is part of a quoted value that began in an earlier event"
 )
@@ -115,7 +115,7 @@ func TestCSVFilesAreReadByTheirOwnHeaders(t *testing.T) {
 		"odd names":          {text: ",a,a,,\n0,1,2\n", want: []string{`{"column_1":0,"a":1,"a_column_3":2}`}},
 		"further types":      {settings: append([]string{"types.zip", "string"}, columns...), text: "id,zip\n1,2\n", want: []string{`{"id":1,"zip":"2"}`}},
 		"concatenated":       {text: "id,amount,note\n1,10,a\nid,amount,note\n\ufeffamount,id\n20,2\n", want: []string{one, `{"amount":20,"id":2}`}},
-		"names among texts":  {text: "from,to\ntom,fay\nto,from\nann,bob\nfrom,to\nx,y\n", want: []string{`{"from":"tom","to":"fay"}`, inDoubt, inDoubt, `{"from":"x","to":"y"}`}},
+		"names among texts":  {text: "from,to\ntom,fay\nto,from\nann,bob\nfrom,to\nx,y\n", want: []string{`{"from":"tom","to":"fay"}`, unsureHeader, unsureHeader, `{"from":"x","to":"y"}`}},
 		"a name as a value":  {text: "user,action,target\nbob,delete,user\n", want: []string{`{"user":"bob","action":"delete","target":"user"}`}},
 		"line breaks":        {text: "id,\"a\nb\"\r\n1,\"x\r\n2,\"\"y\"\"\r\n\r\nz\"\r\n", want: []string{`{"id":1,"a\nb":"x\u000D\n2,\"y\"\u000D\n\u000D\nz"}`}},
 		"stray quote":        {settings: columns, text: "1,10,5\" disk\n2,20,b\n", want: []string{`{"id":1,"amount":10,"note":"5\" disk"}`, two}},
@@ -193,8 +193,8 @@ func TestCSVWithoutFilesPutsNoValueUnderAnotherName(t *testing.T) {
 	const row = `{"id":1,"amount":10,"note":"a"}`
 	checkParsed(t, []string{"format", "csv", "columns", "id,amount,note"},
 		"1,10,a", row,
-		"id,quantity,price", inDoubt,
-		"3,999,30", inDoubt,
+		"id,quantity,price", unsureHeader,
+		"3,999,30", unsureHeader,
 		"id,amount,note", "dropped",
 		"1,10,a", row,
 		`1,10,"deliver to`, "value 3: the quote is not closed",
@@ -202,8 +202,8 @@ func TestCSVWithoutFilesPutsNoValueUnderAnotherName(t *testing.T) {
 		`London"`, inQuote,
 		"1,10,a", row,
 		"1;1,5;2,5", `the values seem to be separated by ";", not ","; set delimiter`,
-		"amount,id,note", inDoubt,
-		"10,1,a", inDoubt)
+		"amount,id,note", unsureHeader,
+		"10,1,a", unsureHeader)
 	checkParsed(t, []string{"format", "csv", "columns", "id;amount;note"}, "1;10;a", row)
 }
 

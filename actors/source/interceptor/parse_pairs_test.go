@@ -33,7 +33,7 @@ func TestParseReadsCSV(t *testing.T) {
 		"1,a,b,c\n2,a,b,c", "the body has more than one record",
 		",,,", "dropped",
 		"", "dropped",
-		"time,id,geo.zip,Full Name", inDoubt)
+		"time,id,geo.zip,Full Name", unsureHeader)
 	checkParsed(t, []string{"format", "csv", "columns", "a b c", "delimiter", "tab", "header", "X\tY y\tZ"}, "X\tY y\tZ", "dropped", "1,5\t\tx", `{"a":"1,5","c":"x"}`)
 }
 

@@ -55,13 +55,13 @@ func TestRedactKeepsJSONValid(t *testing.T) {
 }
 
 func TestRedactLetsNoUnparsedFieldsPass(t *testing.T) {
-	const cut = `{"to":"a@b.cn","password":"hun`
+	const truncated = `{"to":"a@b.cn","password":"hun`
 	one, dead := newRejecting(t, "redact", "find", "email", "fields", "password")
-	check(t, intercept(t, one, bodies(cut)))
-	check(t, *dead, "invalid_json: the body is not a JSON object or array, so its fields cannot be redacted: |"+cut)
-	check(t, intercept(t, newOne(t, false, "redact", "fields", "password"), bodies(cut)))
+	check(t, intercept(t, one, bodies(truncated)))
+	check(t, *dead, "invalid_json: the body is not a JSON object or array, so its fields cannot be redacted: |"+truncated)
+	check(t, intercept(t, newOne(t, false, "redact", "fields", "password"), bodies(truncated)))
 	one, _ = newRejecting(t, "redact", "find", "email", "fields", "password", "onInvalid", "keep", "mask", "X")
-	check(t, intercept(t, one, bodies(cut)), `|{"to":"X","password":"X`)
+	check(t, intercept(t, one, bodies(truncated)), `|{"to":"X","password":"X`)
 }
 
 func TestRedactBoundsItsMatches(t *testing.T) {

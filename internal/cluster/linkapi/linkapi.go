@@ -70,7 +70,7 @@ type Promotion struct {
 	Source string `json:"source,omitempty"`
 }
 
-// Truncation is the stored form of partitionlog.Cut.
+// Truncation is the stored form of partitionlog.HiddenRange.
 type Truncation struct {
 	From  int64           `json:"from"`
 	To    int64           `json:"to"`

@@ -243,7 +243,7 @@ func verifySegment(l *index.Log, id uint32) (int64, error) {
 	if offline := l.Placement.Failure(); offline != nil { // nothing could be read
 		return first, offline
 	}
-	if errors.Is(err, index.ErrCut) {
+	if errors.Is(err, index.ErrTruncated) {
 		return first, nil // raft truncated the log meanwhile
 	}
 	return first, err

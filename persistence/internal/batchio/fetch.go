@@ -59,7 +59,7 @@ func ReadBatches(l *index.Log, from, to record.Offset, max int, buf []byte, entr
 	for {
 		seen := l.Version()
 		out, err := readOnce(l, from, to, max, buf, entries, files)
-		if err == nil || !l.ChangedSince(seen) || errors.Is(err, index.ErrCut) {
+		if err == nil || !l.ChangedSince(seen) || errors.Is(err, index.ErrTruncated) {
 			return out, l.Lasting(err)
 		}
 		buf = out[:before] // a rewriting, a cut or a packing was finished meanwhile
@@ -118,7 +118,7 @@ func readOnce(l *index.Log, from, to record.Offset, max int, buf []byte, entries
 
 // readStored reads what Badger knows, and returns where it ended.
 func readStored(l *index.Log, from, to record.Offset, limit int, buf *[]byte, r *run, fits func(layout.Entry) bool) (record.Offset, error) {
-	cut := l.Cuts.Count()
+	cut := l.Truncations.Count()
 	end := min(to, l.Next())
 	if memory := l.Memory.From(0, 1); len(memory) > 0 {
 		end = min(end, max(memory[0].Base, from))

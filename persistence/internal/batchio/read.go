@@ -28,7 +28,7 @@ func Read(l *index.Log, e layout.Entry, buf []byte) ([]byte, error) {
 		}
 		again := l.ChangedSince(seen) || e.At.Segment != 0 && l.MayHaveMoved(e)
 		if lostTo(l, e) {
-			return out, fmt.Errorf("read %s at %d: %w", l.Name, e.Base, index.ErrCut)
+			return out, fmt.Errorf("read %s at %d: %w", l.Name, e.Base, index.ErrTruncated)
 		}
 		if !again {
 			return out, l.Lasting(err)
@@ -103,7 +103,7 @@ func lookup(l *index.Log, e layout.Entry, buf []byte) (layout.Entry, []byte, err
 // lostTo says whether e, an entry of a raft log that cannot be read, has lost to
 // others, which lie where it did or will.
 func lostTo(l *index.Log, e layout.Entry) bool {
-	if e.Index == 0 || l.Cuts.Count() == 0 {
+	if e.Index == 0 || l.Truncations.Count() == 0 {
 		return false
 	}
 	if e.Base >= l.Next() {
@@ -123,21 +123,21 @@ func Scrub(l *index.Log, from, to record.Offset, limit int) (next record.Offset,
 			return next, bytes, nil
 		case l.IsDeleted():
 			return to, 0, nil
-		case l.ChangedSince(seen), errors.Is(err, index.ErrCut):
+		case l.ChangedSince(seen), errors.Is(err, index.ErrTruncated):
 			continue // the batches were moved or replaced meanwhile
 		}
 		d, ok := errors.AsType[*health.ErrDamaged](err)
 		if !ok {
 			return from, 0, err
 		}
-		if doubt := d.Doubts[0]; l.Start() == start || doubt.First >= l.Start() {
-			return max(doubt.Next, from+1), bytes, l.Lasting(err)
+		if damage := d.Doubts[0]; l.Start() == start || damage.First >= l.Start() {
+			return max(damage.Next, from+1), bytes, l.Lasting(err)
 		}
 	}
 }
 
 func scrubOnce(l *index.Log, from, to record.Offset, limit int) (next record.Offset, bytes int, err error) {
-	cut := l.Cuts.Count()
+	truncations := l.Truncations.Count()
 	end := min(to, l.Next())
 	memory := l.Memory.From(0, math.MaxInt)
 	if len(memory) > 0 {
@@ -163,7 +163,7 @@ func scrubOnce(l *index.Log, from, to record.Offset, limit int) (next record.Off
 		next = e.Last + 1
 		return false, nil
 	}
-	reached, err := l.Walk(from, end, cut, take)
+	reached, err := l.Walk(from, end, truncations, take)
 	if more := err == nil && reached == end; !l.Policy().IsInterval() { // those of an interval log are not on the disk yet
 		for _, e := range memory {
 			if more && e.Last >= from && e.Base < to {

@@ -115,7 +115,7 @@ func (r *run) collect(l *index.Log, buf []byte) (out []byte, bad int, err error)
 		}
 		// Once the store has found damage, Pin verifies recent batches too: a read may have brought
 		// the damaged bytes into the page cache, and sendfile would pass them on unchecked.
-		if scattered || r.files == nil || !r.files.add(segs, r.entries[from:to], r.places[from:to], len(buf), !l.Health.Doubted.Load()) {
+		if scattered || r.files == nil || !r.files.add(segs, r.entries[from:to], r.places[from:to], len(buf), !l.Health.SawDamage.Load()) {
 			if buf, bad, err = segs.ReadAll(r.places[from:to], buf); err != nil {
 				return buf, from + bad, err
 			}

@@ -215,7 +215,7 @@ func (in *inspector) inspectLogs(r Report, w durability.Checkpoint) (Report, err
 			return r, err
 		}
 		r.Logs = append(r.Logs, lr)
-		r.Doubts = append(append(r.Doubts, doubts...), in.disks.doubtDangling(l)...)
+		r.Doubts = append(append(r.Doubts, doubts...), in.disks.danglingLosses(l)...)
 		if !tails {
 			continue
 		}
@@ -266,7 +266,7 @@ func (in *inspector) remark(rs []health.Doubt, t *recovery.Tail, w durability.Ch
 		for _, f := range t.Frames {
 			end = max(end, f.Base+record.Offset(f.Count))
 		}
-		rs = append(rs, recovery.IntervalDoubt(t.Log, end, w))
+		rs = append(rs, recovery.IntervalLoss(t.Log, end, w))
 	}
 	return rs, nil
 }

@@ -84,15 +84,15 @@ func (v *diskView) whyMissing(path string) string {
 	}
 }
 
-// doubtDangling has a doubt for each file that l lacks.
-func (v *diskView) doubtDangling(l *index.Log) (doubts []health.Doubt) {
+// danglingLosses has a loss for each file that l lacks.
+func (v *diskView) danglingLosses(l *index.Log) (losses []health.Doubt) {
 	for _, link := range v.dangling[l.GID] {
-		doubts = append(doubts, health.Doubt{Log: l.Name, What: v.whyMissing(link.Path)})
+		losses = append(losses, health.Doubt{Log: l.Name, What: v.whyMissing(link.Path)})
 	}
-	return doubts
+	return losses
 }
 
-// describe adds the disks to r, and has its doubts name them in the place of links.
+// describe adds the disks to r, and has its losses name them in the place of links.
 func (v *diskView) describe(r *Report) {
 	r.Doubts, r.Disks = v.explain(r.Doubts), ListDisks(v.dir)
 	for _, defect := range v.Defects {
@@ -117,13 +117,13 @@ func (v *diskView) describe(r *Report) {
 
 var segmentName = regexp.MustCompile(`segments/[0-9a-f]{8}(/g[0-9a-f]{8}|/packs)?/[0-9a-f]{8}\.seg`)
 
-// explain rewords the doubts about links, joins their adjacent ranges, and drops those that add nothing.
-func (v *diskView) explain(doubts []health.Doubt) (out []health.Doubt) {
+// explain rewords the losses about links, joins their adjacent ranges, and drops those that add nothing.
+func (v *diskView) explain(losses []health.Doubt) (out []health.Doubt) {
 	if len(v.Links) == 0 {
-		return doubts
+		return losses
 	}
 	said := map[health.Doubt]bool{} // without their offsets
-	for _, d := range doubts {
+	for _, d := range losses {
 		link, linked := v.byPath[filepath.Join(v.dir.Path, segmentName.FindString(d.What))]
 		switch disk := v.DiskOf(link); {
 		case !linked:
@@ -143,14 +143,14 @@ func (v *diskView) explain(doubts []health.Doubt) (out []health.Doubt) {
 }
 
 // appendJoined extends the last range if d continues it for the same reason.
-func appendJoined(doubts []health.Doubt, d health.Doubt) []health.Doubt {
-	if n := len(doubts); n > 0 && d.First < d.Next {
-		if last := &doubts[n-1]; last.Log == d.Log && last.What == d.What && last.First < last.Next && last.Next == d.First {
+func appendJoined(losses []health.Doubt, d health.Doubt) []health.Doubt {
+	if n := len(losses); n > 0 && d.First < d.Next {
+		if last := &losses[n-1]; last.Log == d.Log && last.What == d.What && last.First < last.Next && last.Next == d.First {
 			last.Next = d.Next
-			return doubts
+			return losses
 		}
 	}
-	return append(doubts, d)
+	return append(losses, d)
 }
 
 // ListDisks counts the segments on each disk, by its index. It returns nil for a store with one disk.

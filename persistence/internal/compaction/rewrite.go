@@ -107,7 +107,7 @@ func (l *Log) RewriteIn(scratch *space.Scratch, bytes int64, to record.Offset) (
 			return nil, fmt.Errorf("compact %s up to offset %d: it is already compacted up to %d", l.index.Name, to, old.To)
 		}
 	}
-	r := &Rewrite{l: l, g: g, scratch: scratch, anews: l.index.Cuts.Resets()}
+	r := &Rewrite{l: l, g: g, scratch: scratch, anews: l.index.Truncations.Resets()}
 	err = l.SettleRewrite() // an earlier one whose abort failed
 	if err == nil {
 		err = l.index.OpenGeneration(g, last)
@@ -216,7 +216,7 @@ func (r *Rewrite) Finish(sets ...layout.KV) error {
 	switch {
 	case r.over:
 		return nil
-	case !r.kept || r.anews != r.l.index.Cuts.Resets(): // all of it was trimmed meanwhile
+	case !r.kept || r.anews != r.l.index.Truncations.Resets(): // all of it was trimmed meanwhile
 		return r.Cancel()
 	case r.has:
 		return errors.Join(fmt.Errorf("compact %s: %w", r.l.index.Name, ErrDropped), r.Cancel())

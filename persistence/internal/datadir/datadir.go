@@ -134,18 +134,18 @@ func (dd *Dir) checkRestoreFinished() error {
 }
 
 func (dd *Dir) Broken(err error) error {
-	return dd.DoubtAll("Badger cannot be opened: " + err.Error())
+	return dd.DamagedStore("Badger cannot be opened: " + err.Error())
 }
 
-// DoubtAll says what, and what it may mean for each log.
-func (dd *Dir) DoubtAll(what string) error { return dd.Damaged(health.Doubt{What: what}) }
+// DamagedStore is Damaged for one finding, described by what.
+func (dd *Dir) DamagedStore(what string) error { return dd.Damaged(health.Doubt{What: what}) }
 
-// Damaged returns the error for doubts about the whole store, and what they may mean for each log.
-func (dd *Dir) Damaged(doubts ...health.Doubt) error {
+// Damaged returns the error for losses that concern the whole store, and what they may mean for each log.
+func (dd *Dir) Damaged(losses ...health.Doubt) error {
 	if dd.ScanLogs != nil {
-		doubts = append(doubts, dd.ScanLogs()...)
+		losses = append(losses, dd.ScanLogs()...)
 	}
-	return &health.ErrDamaged{Dir: dd.Path, Doubts: doubts}
+	return &health.ErrDamaged{Dir: dd.Path, Doubts: losses}
 }
 
 // RemoveLeftovers deletes from dir, which is Badger's or a copy of it, the files that the clean stop has not

@@ -80,9 +80,9 @@ func (dd *Dir) CheckFormat(exists bool) (err error) {
 	case missing && !exists:
 		return nil
 	case missing:
-		return dd.DoubtAll(`the "format" file is missing`)
+		return dd.DamagedStore(`the "format" file is missing`)
 	case errors.Is(err, errCorruptFormat):
-		return dd.DoubtAll(err.Error())
+		return dd.DamagedStore(err.Error())
 	case err != nil:
 		return err
 	case !KnownFormat(dd.Format.Number):

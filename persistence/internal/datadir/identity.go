@@ -32,7 +32,7 @@ func (dd *Dir) ReadID() error {
 	}
 	if _, err := fmt.Sscanf(string(b), "sluice id %32s", &dd.ID); err != nil || string(b) != idLine(dd.ID) {
 		dd.ID = ""
-		return dd.DoubtAll(fmt.Sprintf("the \"id\" file is corrupt: %.60q", b))
+		return dd.DamagedStore(fmt.Sprintf("the \"id\" file is corrupt: %.60q", b))
 	}
 	return nil
 }

@@ -28,8 +28,8 @@ func agreeing() evidence {
 
 func summary(d decision) string {
 	var said []string
-	for _, doubt := range d.refusal {
-		what, _, _ := strings.Cut(doubt.What, ":")
+	for _, loss := range d.refusal {
+		what, _, _ := strings.Cut(loss.What, ":")
 		said = append(said, strings.TrimPrefix(what, "the main directory is "))
 	}
 	for _, number := range slices.Sorted(maps.Keys(d.incomplete)) {

@@ -83,7 +83,7 @@ func (v *Salvage) addDisks(sequence uint64) error {
 }
 
 // Weigh returns what a start would say against the contents of the disks, and the links that it would drop.
-func (v *Salvage) Weigh(index Index) (doubts []health.Doubt, dead []Link, err error) {
+func (v *Salvage) Weigh(index Index) (losses []health.Doubt, dead []Link, err error) {
 	if v.set.registry.ID == "" {
 		return nil, nil, nil
 	}

@@ -60,7 +60,7 @@ func (w Checkpoint) Knows(gid uint32) bool {
 	return slices.ContainsFunc(w.Ends, func(e LogEnd) bool { return e.GID == gid && e.Next > 0 })
 }
 
-// Unrecorded is the doubt about offsets that w had not heard of before a crash, in a log that has
+// Unrecorded is the possible loss of offsets that w had not heard of before a crash, in a log that has
 // lost its tail from end on. Their number is unknown.
 func (w Checkpoint) Unrecorded(log string, end record.Offset) []health.Doubt {
 	if w.Clean || w.Flushed {
@@ -171,11 +171,11 @@ func Load(dd *datadir.Dir, old bool) (Checkpoint, error) {
 	case errors.Is(err, errNoCheckpoint) && !old:
 		return Checkpoint{Clean: true}, nil
 	case errors.Is(err, errNoCheckpoint):
-		return w, dd.DoubtAll(err.Error() + ": cannot verify that the newest transactions are on disk")
+		return w, dd.DamagedStore(err.Error() + ": cannot verify that the newest transactions are on disk")
 	case err != nil:
 		return w, err
 	case !old && w.Sequence > 0:
-		return w, dd.DoubtAll(fmt.Sprintf("Badger and the segments are missing, but the durability checkpoint records %d transactions", w.Sequence))
+		return w, dd.DamagedStore(fmt.Sprintf("Badger and the segments are missing, but the durability checkpoint records %d transactions", w.Sequence))
 	}
 	return w, nil
 }

@@ -23,12 +23,12 @@ type State struct {
 	Live atomic.Bool // between Open and Close
 	// Closed is set under writeQueue.mu, so that no write is queued after it.
 	Closed atomic.Bool
-	// Doubted: something was damaged since the store was opened. Its stop is not
+	// SawDamage: something was damaged since the store was opened. Its stop is not
 	// clean, so that the next start looks at everything.
-	Doubted atomic.Bool
-	table   atomic.Pointer[ErrDamaged]
-	failed  atomic.Pointer[error]
-	Latency latency
+	SawDamage atomic.Bool
+	table     atomic.Pointer[ErrDamaged]
+	failed    atomic.Pointer[error]
+	Latency   latency
 }
 
 // New returns the health of a store that is not open yet.
@@ -70,7 +70,7 @@ func (h *State) Refusal() error {
 
 // NoteTableDamage records damage to Badger's tables, and reports whether it is the first.
 func (h *State) NoteTableDamage(damage *ErrDamaged) bool {
-	h.Doubted.Store(true)
+	h.SawDamage.Store(true)
 	return h.table.CompareAndSwap(nil, damage)
 }
 

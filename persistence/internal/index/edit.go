@@ -30,17 +30,19 @@ type Editor struct {
 type Edit struct {
 	log         *Log
 	truncations uint64
-	cuts        uint64 // as readers count them
+	readerCount uint64 // as readers count them
 }
 
 // BeginEdit needs the editor's lock.
-func (l *Log) BeginEdit() Edit { return Edit{l, l.Editor.truncations.Load(), l.Cuts.number.Load()} }
+func (l *Log) BeginEdit() Edit {
+	return Edit{l, l.Editor.truncations.Load(), l.Truncations.number.Load()}
+}
 
 func (e Edit) stale() bool { return e.log.Editor.truncations.Load() != e.truncations }
 
 // Disturbed reports whether a truncation may explain what a scan has missed. It waits for one
 // that is under way.
-func (e Edit) Disturbed() bool { return e.log.Cuts.since(e.cuts) || e.stale() }
+func (e Edit) Disturbed() bool { return e.log.Truncations.since(e.readerCount) || e.stale() }
 
 // Commit replaces old with sets in one transaction.
 func (e Edit) Commit(old []layout.KV, sets ...layout.KV) error {

@@ -36,7 +36,7 @@ type Env struct {
 //   - An acknowledged batch is in memory before Next passes it, and in Badger before it leaves memory.
 //   - Once the store is open, live values change only in an Edit, a Truncation or with a new Generation.
 //     Readers take no lock against those: a read that fails is repeated if the Version has changed.
-//   - Memory, Editor and Cuts have their own locks. The other exported fields never change.
+//   - Memory, Editor and Truncations have their own locks. The other exported fields never change.
 type Log struct {
 	*Env
 	Name  string
@@ -47,11 +47,11 @@ type Log struct {
 	Placement *disks.Placement
 
 	bounds
-	Memory Memory
-	Editor Editor
-	Cuts   Cuts
-	gen    atomic.Pointer[Generation]        // nil: the log is as it was written
-	lost   atomic.Pointer[layout.OffsetGaps] // as read last
+	Memory      Memory
+	Editor      Editor
+	Truncations Truncations
+	gen         atomic.Pointer[Generation]        // nil: the log is as it was written
+	lost        atomic.Pointer[layout.OffsetGaps] // as read last
 
 	raft, deleted atomic.Bool
 	onDamage      atomic.Pointer[func(*health.ErrDamaged)]
@@ -95,18 +95,18 @@ func (l *Log) IsDeleted() bool { return l.deleted.Load() }
 
 // Version tells whether stored values have changed during a read.
 type Version struct {
-	gen         *Generation
-	cuts, moves uint64
+	gen                *Generation
+	truncations, moves uint64
 }
 
 func (l *Log) Version() Version {
-	return Version{l.gen.Load(), l.Cuts.number.Load(), l.Editor.moves.Load()}
+	return Version{l.gen.Load(), l.Truncations.number.Load(), l.Editor.moves.Load()}
 }
 
 // ChangedSince reports whether a truncation, a compaction or an edit has ended since v. It waits for
 // a truncation that is under way.
 func (l *Log) ChangedSince(v Version) bool {
-	return l.Cuts.since(v.cuts) || v.gen != l.gen.Load() || v.moves != l.Editor.moves.Load()
+	return l.Truncations.since(v.truncations) || v.gen != l.gen.Load() || v.moves != l.Editor.moves.Load()
 }
 
 // MayHaveMoved reports whether the batch of e may lie elsewhere than when e was read, however long ago.
@@ -216,7 +216,7 @@ func (l *Log) Lasting(err error) error {
 		if l.Health.Live.Load() && l.Placement.Verify() != nil {
 			return l.Placement.Failure()
 		}
-		l.Health.Doubted.Store(true)
+		l.Health.SawDamage.Store(true)
 		if fn := l.onDamage.Load(); fn != nil {
 			(*fn)(d)
 		}

@@ -92,7 +92,7 @@ func (l *Log) Acknowledge(e layout.Entry, bundle uint64) {
 	m := &l.Memory
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if e.Cut { // the bundles bring the losers to Badger, and the cut takes them away again
+	if e.Cut { // the bundles bring the losers to Badger, and the truncation takes them away again
 		n, _ := slices.BinarySearchFunc(m.entries, e.Base, func(e layout.Entry, o record.Offset) int { return cmp.Compare(e.Base, o) })
 		m.entries, m.bundles = slices.Clip(m.entries[:n]), slices.Clip(m.bundles[:n])
 	}
@@ -101,7 +101,7 @@ func (l *Log) Acknowledge(e layout.Entry, bundle uint64) {
 	}
 	l.Ends(e)
 	if e.Cut {
-		l.Cuts.number.Add(2) // whoever reads meanwhile looks again
+		l.Truncations.number.Add(2) // whoever reads meanwhile looks again
 	}
 }
 

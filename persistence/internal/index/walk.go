@@ -17,13 +17,13 @@ import (
 // there and is not is damage.
 func (l *Log) Entries(from record.Offset, fn func(layout.Entry) bool) error {
 	from = max(from, l.Start())
-	cut := l.Cuts.number.Load()
+	truncations := l.Truncations.number.Load()
 	end := l.Next() // first: what is not in memory later is in Badger
 	memory := l.Memory.From(0, math.MaxInt)
 	if len(memory) > 0 {
 		end = memory[0].Base
 	}
-	want, err := l.Walk(from, end, cut, func(e layout.Entry, _ []byte) (bool, error) { return fn(e), nil })
+	want, err := l.Walk(from, end, truncations, func(e layout.Entry, _ []byte) (bool, error) { return fn(e), nil })
 	if err != nil || want < end {
 		return err
 	}
@@ -36,9 +36,9 @@ func (l *Log) Entries(from record.Offset, fn func(layout.Entry) bool) error {
 }
 
 // Walk gives fn the entries of Badger below end, each with its value, which is valid until fn
-// returns. The answer is below end when fn wants no more. cut is Cuts.Count as it was when the
-// log ended at end.
-func (l *Log) Walk(from, end record.Offset, cut uint64, fn func(e layout.Entry, value []byte) (bool, error)) (want record.Offset, err error) {
+// returns. The answer is below end when fn wants no more. truncations is Truncations.Count as it was
+// when the log ended at end.
+func (l *Log) Walk(from, end record.Offset, truncations uint64, fn func(e layout.Entry, value []byte) (bool, error)) (want record.Offset, err error) {
 	begun := false
 	for {
 		g, moves := l.gen.Load(), l.Editor.moves.Load()
@@ -52,18 +52,18 @@ func (l *Log) Walk(from, end record.Offset, cut uint64, fn func(e layout.Entry, 
 		switch {
 		case err == nil:
 			return want, nil
-		case l.Cuts.since(cut):
+		case l.Truncations.since(truncations):
 			// What was looked for may have lost; what is below it is there.
-			cut = l.Cuts.number.Load()
+			truncations = l.Truncations.number.Load()
 			end = min(end, l.Next())
 			memory := l.Memory.From(0, 1) // what came in its place may be there only
 			if from > end || len(memory) > 0 && memory[0].Base < end {
-				return 0, fmt.Errorf("read %s at %d: %w", l.Name, from, ErrCut)
+				return 0, fmt.Errorf("read %s at %d: %w", l.Name, from, ErrTruncated)
 			}
 		case g == l.gen.Load() && moves == l.Editor.moves.Load():
 			return want, l.Lasting(err)
 		}
-		// A rewriting, a packing or a cut was finished meanwhile: on with what counts now.
+		// A rewriting, a packing or a truncation was finished meanwhile: on with what counts now.
 	}
 }
 

@@ -63,7 +63,7 @@ type Packer struct {
 	packed atomic.Int64 // batches since the start
 	behind atomic.Bool  // the last pass left work that is due
 
-	Drainer *Drainer
+	Evictor *Evictor
 
 	mu       sync.Mutex // no other lock is taken under it
 	schedule packing.Schedule[*Log]
@@ -73,7 +73,7 @@ type Packer struct {
 // New returns a packer that works from Start until ctx ends.
 func New(ctx context.Context, env Env) *Packer {
 	p := &Packer{Env: env, ctx: ctx, schedule: packing.Schedule[*Log]{}, wake: make(chan struct{}, 1)}
-	p.Drainer = newDrainer(p)
+	p.Evictor = newEvictor(p)
 	return p
 }
 
@@ -93,7 +93,7 @@ func (p *Packer) Start() {
 	owner := task.Logged(p.Dir.Log, "packing")
 	p.Dir.Shared.Progress.Wrote(p.Dir.Shared.Segments.Bytes())
 	p.loops.Go(func() { task.Retry(p.ctx.Done(), owner, p.run) })
-	p.loops.Go(func() { task.Retry(p.ctx.Done(), owner, p.Drainer.run) })
+	p.loops.Go(func() { task.Retry(p.ctx.Done(), owner, p.Evictor.run) })
 }
 
 // Wait returns when the packer has stopped.

@@ -167,7 +167,7 @@ func (p *Purger) Verify() error {
 
 // BeforeStop purges if that is quick and shortens the next start.
 func (p *Purger) BeforeStop() {
-	if p.Dir.Offline || p.Health.Refusal() != nil || p.Health.Doubted.Load() {
+	if p.Dir.Offline || p.Health.Refusal() != nil || p.Health.SawDamage.Load() {
 		return
 	}
 	if tables := p.KV.TableBytes(); tables <= stopTables && p.Count() >= max(stopGarbage, tables/4) {

@@ -300,10 +300,10 @@ func (l *Log) SkipDelays() {
 type releaseState struct {
 	// pin is the first live entry that lies in an own segment. It holds until the log
 	// start passes it or the log is truncated.
-	pin     layout.Entry
-	pinCuts uint64
-	pinned  time.Time
-	rolled  time.Time
+	pin            layout.Entry
+	pinTruncations uint64
+	pinned         time.Time
+	rolled         time.Time
 	puncher
 	dead atomic.Int64 // bytes before pin in its segment
 }

@@ -138,11 +138,11 @@ func (t *Reclaimer) punch(l *Log, pin segment.Place) (nextStep, error) {
 // findPin returns the place of the first batch from to on that lies in an own segment;
 // the zero Place if there is none.
 func (l *Log) findPin(to record.Offset) (segment.Place, error) {
-	r, cuts := &l.release, l.index.Cuts.Count()
-	if r.pin.At.Segment != 0 && r.pin.Last >= to && r.pinCuts == cuts {
+	r, truncations := &l.release, l.index.Truncations.Count()
+	if r.pin.At.Segment != 0 && r.pin.Last >= to && r.pinTruncations == truncations {
 		return r.pin.At, nil
 	}
-	r.pin, r.pinCuts, r.pinned = layout.Entry{}, cuts, time.Now()
+	r.pin, r.pinTruncations, r.pinned = layout.Entry{}, truncations, time.Now()
 	err := l.index.ScanValues(to, func(x layout.IndexValue, from record.Offset) error {
 		if !x.Needs(from, logindex.Own) {
 			return nil

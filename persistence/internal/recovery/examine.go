@@ -18,17 +18,17 @@ import (
 // Examine looks for what is missing. After a clean stop the sums have said
 // that every file is what it was.
 func (ld *Loader) Examine(w durability.Checkpoint) error {
-	var doubts []health.Doubt
+	var losses []health.Doubt
 	if _, interrupted, err := ld.KV.Get(keys.Repairing()); err != nil {
 		return err
 	} else if interrupted {
-		doubts = append(doubts, health.Doubt{What: "a repair was interrupted; run it again"})
+		losses = append(losses, health.Doubt{What: "a repair was interrupted; run it again"})
 	}
 	if got := ld.KV.Sequence(); got < w.Sequence {
-		doubts = append(doubts, health.Doubt{What: fmt.Sprintf("transactions %d to %d are lost, with the state they wrote", got+1, w.Sequence)})
+		losses = append(losses, health.Doubt{What: fmt.Sprintf("transactions %d to %d are lost, with the state they wrote", got+1, w.Sequence)})
 		for _, l := range ld.Catalogue.Indexes() {
-			doubts = append(doubts, health.Doubt{Log: l.Name, First: l.Next(), Next: max(l.Next(), record.Offset(w.High)), What: "possibly lost with those transactions"})
-			doubts = append(doubts, w.Unrecorded(l.Name, l.Next())...)
+			losses = append(losses, health.Doubt{Log: l.Name, First: l.Next(), Next: max(l.Next(), record.Offset(w.High)), What: "possibly lost with those transactions"})
+			losses = append(losses, w.Unrecorded(l.Name, l.Next())...)
 		}
 	}
 	if w.Clean || w.Starting {
@@ -36,14 +36,14 @@ func (ld *Loader) Examine(w durability.Checkpoint) error {
 		if err != nil {
 			return err
 		}
-		doubts = append(doubts, lost...)
+		losses = append(losses, lost...)
 	}
-	if !w.Clean || len(doubts) > 0 {
+	if !w.Clean || len(losses) > 0 {
 		gaps, err := ld.KV.SequenceGaps()
 		if err != nil {
 			return err
 		}
-		doubts = append(doubts, gaps...)
+		losses = append(losses, gaps...)
 		for _, l := range ld.Catalogue.Indexes() {
 			more, err := examine(l)
 			if err != nil {
@@ -54,17 +54,17 @@ func (ld *Loader) Examine(w durability.Checkpoint) error {
 					return strings.HasSuffix(d.What, SegmentMissing) && (several || !ld.Repairing && len(l.Placement.DataDisks()) > 0)
 				})
 			}
-			doubts = append(doubts, more...)
+			losses = append(losses, more...)
 			if l.IsRaft() {
 				if more, err = examineIndexes(l); err != nil {
 					return err
 				}
-				doubts = append(doubts, more...)
+				losses = append(losses, more...)
 			}
 		}
 	}
-	if len(doubts) > 0 {
-		return &health.ErrDamaged{Dir: ld.Dir.Path, Doubts: doubts}
+	if len(losses) > 0 {
+		return &health.ErrDamaged{Dir: ld.Dir.Path, Doubts: losses}
 	}
 	return nil
 }
@@ -87,19 +87,19 @@ func (sizes FileSizes) Reach(l *index.Log, id uint32, bytes int64) bool {
 }
 
 // examine says which index values of l are missing or point to nothing. It reads no segment.
-func examine(l *index.Log) (doubts []health.Doubt, err error) {
+func examine(l *index.Log) (losses []health.Doubt, err error) {
 	sizes := FileSizes{}
 	err = PastDamage(l, func(from record.Offset) error {
 		return l.ScanValues(from, func(x layout.IndexValue, from record.Offset) error {
 			for _, e := range x.Extents {
 				if e.Last >= from && !sizes.Reach(l, e.Segment, e.To) {
-					doubts = append(doubts, health.Doubt{Log: l.Name, First: x.Base, Next: e.Last + 1, What: l.SegsOf(e.Segment).Path(e.Segment) + SegmentMissing})
+					losses = append(losses, health.Doubt{Log: l.Name, First: x.Base, Next: e.Last + 1, What: l.SegsOf(e.Segment).Path(e.Segment) + SegmentMissing})
 				}
 			}
 			return nil
 		})
-	}, func(d health.Doubt) { doubts = append(doubts, d) })
-	return doubts, err
+	}, func(d health.Doubt) { losses = append(losses, d) })
+	return losses, err
 }
 
 // PastDamage calls scan from the start of l, and again behind each damage that it returns.
@@ -117,23 +117,23 @@ func PastDamage(l *index.Log, scan func(from record.Offset) error, damage func(h
 }
 
 // checkEnds compares the ends of the logs with those of the clean stop.
-func (ld *Loader) checkEnds() (doubts []health.Doubt, err error) {
+func (ld *Loader) checkEnds() (losses []health.Doubt, err error) {
 	ends, err := ld.Dir.LastEnds()
 	for _, e := range ends {
 		if l := ld.Catalogue.Index(e.GID); l == nil {
-			doubts = append(doubts, health.Doubt{Log: e.Name, Next: e.Next, What: "the log existed at the last clean shutdown, but is missing from Badger"})
+			losses = append(losses, health.Doubt{Log: e.Name, Next: e.Next, What: "the log existed at the last clean shutdown, but is missing from Badger"})
 		} else if l.Next() < e.Next {
-			doubts = append(doubts, health.Doubt{Log: e.Name, First: l.Next(), Next: e.Next, What: "present at the last clean shutdown, but missing from Badger"})
+			losses = append(losses, health.Doubt{Log: e.Name, First: l.Next(), Next: e.Next, What: "present at the last clean shutdown, but missing from Badger"})
 		}
 	}
-	return doubts, err
+	return losses, err
 }
 
 // errIndexes says that the indexes of a raft log have a gap.
 var errIndexes = errors.New("entries are missing")
 
 // examineIndexes looks for gaps in the indexes of a raft log.
-func examineIndexes(l *index.Log) (doubts []health.Doubt, err error) {
+func examineIndexes(l *index.Log) (losses []health.Doubt, err error) {
 	mark, err := l.Mark()
 	if err != nil {
 		return nil, err
@@ -153,7 +153,7 @@ func examineIndexes(l *index.Log) (doubts []health.Doubt, err error) {
 		rewritten := l.Generation().Holds(e.Last) // compaction drops entries
 		falls := e.Index > mark.Index && (e.Index <= want.Index || e.Term < want.Term)
 		if e.Index > want.Index && !layout.Follows(want.Index, e.Index, e.Type) && !rewritten || falls {
-			doubts = append(doubts, health.Doubt{Log: l.Name, First: e.Base, Next: e.Base, What: fmt.Sprintf("entry %d of term %d follows entry %d of term %d: %v", e.Index, e.Term, want.Index, want.Term, errIndexes)})
+			losses = append(losses, health.Doubt{Log: l.Name, First: e.Base, Next: e.Base, What: fmt.Sprintf("entry %d of term %d follows entry %d of term %d: %v", e.Index, e.Term, want.Index, want.Term, errIndexes)})
 		}
 		if e.Index > want.Index {
 			want = layout.EntryID{Index: e.Index, Term: e.Term}
@@ -173,7 +173,7 @@ func examineIndexes(l *index.Log) (doubts []health.Doubt, err error) {
 			between++
 		}
 		if between < x.Between && !partly && !keys.IsCompacted(x.Key) && x.FirstIndex > mark.Index {
-			doubts = append(doubts, health.Doubt{Log: l.Name, First: x.Base, Next: x.Base, What: fmt.Sprintf("between entries %d and %d: %v", x.FirstIndex, x.LastIndex, errIndexes)})
+			losses = append(losses, health.Doubt{Log: l.Name, First: x.Base, Next: x.Base, What: fmt.Sprintf("between entries %d and %d: %v", x.FirstIndex, x.LastIndex, errIndexes)})
 		}
 		if x.LastIndex > want.Index {
 			want = layout.EntryID{Index: x.LastIndex, Term: x.LastTerm}
@@ -186,5 +186,5 @@ func examineIndexes(l *index.Log) (doubts []health.Doubt, err error) {
 	if health.IsDamage(err) {
 		err = nil // examine has said so
 	}
-	return doubts, err
+	return losses, err
 }

@@ -91,7 +91,7 @@ func (ld *Loader) strangers() error {
 	if err != nil {
 		return err
 	}
-	var doubts []health.Doubt
+	var losses []health.Doubt
 	var p *datadir.Pass
 	for _, d := range dirs {
 		gid, err := strconv.ParseUint(d.Name(), 16, 32)
@@ -106,14 +106,14 @@ func (ld *Loader) strangers() error {
 			return err
 		}
 		if v.Next > 0 {
-			doubts = append(doubts, health.Doubt{Log: v.Name(), First: v.Start, Next: v.Next, What: "has segments, but is not registered in Badger"})
+			losses = append(losses, health.Doubt{Log: v.Name(), First: v.Start, Next: v.Next, What: "has segments, but is not registered in Badger"})
 		} else if !ld.Repairing { // a repair may find its batches in the shared segments
 			ld.Reclaimer.Forget(uint32(gid))
 		}
 		ld.Catalogue.ReserveBelow(uint32(gid) + 1)
 	}
-	if len(doubts) > 0 {
-		return &health.ErrDamaged{Dir: ld.Dir.Path, Doubts: doubts}
+	if len(losses) > 0 {
+		return &health.ErrDamaged{Dir: ld.Dir.Path, Doubts: losses}
 	}
 	return nil
 }
@@ -191,9 +191,9 @@ func PrepareBadger(dd *datadir.Dir, gate *space.Gate, old bool, w durability.Che
 		if err := gate.Ensure(badgerdb.OpenBytes); err != nil {
 			return err
 		}
-		doubts, err := dd.CheckSums()
-		if err == nil && len(doubts) > 0 {
-			err = dd.Damaged(doubts...)
+		losses, err := dd.CheckSums()
+		if err == nil && len(losses) > 0 {
+			err = dd.Damaged(losses...)
 		}
 		if err != nil {
 			return err
@@ -311,12 +311,12 @@ func ReplayOne(l *index.Log, commit func([]*Tail) error) error {
 	return commit([]*Tail{t})
 }
 
-// SkipUnsynced is SkipDoubtful for a log that was reloaded and replayed. With complete, the replay has
+// SkipUnsynced is SkipPossiblyLost for a log that was reloaded and replayed. With complete, the replay has
 // found all that the log had acknowledged. No offset above high was handed out.
 func SkipUnsynced(l *index.Log, complete bool, high record.Offset) error {
 	if complete {
 		return l.Queue.Apply(writes.Changes{Deletes: [][]byte{keys.Unsynced(l.GID)}})
 	}
-	_, err := SkipDoubtful([]*index.Log{l}, durability.Checkpoint{Clean: true, High: int64(high)})
+	_, err := SkipPossiblyLost([]*index.Log{l}, durability.Checkpoint{Clean: true, High: int64(high)})
 	return err
 }

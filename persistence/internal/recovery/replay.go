@@ -92,14 +92,14 @@ func (ld *Loader) SharedTail(w durability.Checkpoint) (*sharedlog.Tail, error) {
 			return t, err
 		}
 	}
-	doubts := []health.Doubt{{What: err.Error()}}
+	losses := []health.Doubt{{What: err.Error()}}
 	for _, l := range ld.Catalogue.Indexes() {
 		if !l.IsRaft() {
 			continue
 		}
-		doubts = append(doubts, health.Doubt{Log: l.Name, First: l.Next(), Next: max(l.Next(), record.Offset(w.High)), What: "possibly lost with those batches"})
+		losses = append(losses, health.Doubt{Log: l.Name, First: l.Next(), Next: max(l.Next(), record.Offset(w.High)), What: "possibly lost with those batches"})
 	}
-	return &sharedlog.Tail{}, &health.ErrDamaged{Dir: ld.Dir.Path, Doubts: doubts}
+	return &sharedlog.Tail{}, &health.ErrDamaged{Dir: ld.Dir.Path, Doubts: losses}
 }
 
 // copiesAtOnce share the memory that one group takes.
@@ -183,7 +183,7 @@ func ReadTail(l *index.Log, shared []segment.Frame) (*Tail, error) {
 				return fmt.Errorf("%w: it is entry %d after %d", errTail, f.Entry, last.Index)
 			}
 			if f.Cut {
-				t.cut(f.Entry)
+				t.truncate(f.Entry)
 			}
 			if f.Kind == segment.Batch {
 				t.end, t.newest = f.Base+record.Offset(f.Count), layout.EntryID{Index: f.Entry, Term: f.Term}
@@ -225,9 +225,9 @@ func (t *Tail) before(index uint64) (layout.EntryID, record.Offset, error) {
 	return t.Log.BeforeIndex(index)
 }
 
-// cut drops the entries from index on: they have lost. What else their writes
-// have set stays.
-func (t *Tail) cut(index uint64) {
+// truncate drops the entries from index on, which a new leader has replaced. What else their
+// writes have set stays.
+func (t *Tail) truncate(index uint64) {
 	for i := range t.Frames {
 		if f := &t.Frames[i]; f.Kind == segment.Batch && f.Entry >= index {
 			*f = segment.Frame{Kind: segment.Change, GID: f.GID, Write: f.Write, Meta: f.Meta}
@@ -237,7 +237,7 @@ func (t *Tail) cut(index uint64) {
 
 var errTail = fmt.Errorf("a frame does not continue the log")
 
-// dropUnpaired cuts every tail before the first frame of a write whose share
+// dropUnpaired truncates every tail before the first frame of a write whose share
 // in another log is missing, until nothing changes any more.
 func dropUnpaired(tails map[uint32]*Tail, order []*Tail) error {
 	for changed := true; changed; {
@@ -275,7 +275,7 @@ func paired(f *segment.Frame, tails map[uint32]*Tail) (bool, error) {
 		// A replay that was itself interrupted may have got that far.
 		found := false
 		if share.Base < t.Log.Next() {
-			_, err := t.Log.Walk(share.Base, share.Base+1, t.Log.Cuts.Count(), func(e layout.Entry, _ []byte) (bool, error) {
+			_, err := t.Log.Walk(share.Base, share.Base+1, t.Log.Truncations.Count(), func(e layout.Entry, _ []byte) (bool, error) {
 				found = e.Base == share.Base
 				return false, nil
 			})

@@ -155,7 +155,7 @@ func (r *Repair) findGaps(m *logRepair, p *datadir.Pass) (err error) {
 	if m.several, err = l.Several(); err != nil {
 		return err
 	}
-	if err := r.markIfDoubted(m); err != nil { // first: a repeated repair no longer sees the damage
+	if err := r.markIfPossiblyLost(m); err != nil { // first: a repeated repair no longer sees the damage
 		return err
 	}
 	at := l.Start()
@@ -228,7 +228,7 @@ func (r *Repair) dropBad(l *index.Log, p *datadir.Pass, keep bool, stays func(la
 		return err
 	}
 	if kept.Next > 0 {
-		r.doubts = append(r.doubts, kept)
+		r.losses = append(r.losses, kept)
 	}
 	return index.finish()
 }
@@ -247,20 +247,20 @@ func (r *Repair) repairIndex(m *logRepair, p *datadir.Pass, c *candidates, w dur
 		return err
 	}
 	if high := record.Offset(w.High); r.disks.MainIsOlder { // w is as old
-		r.doubts = append(r.doubts, health.Doubt{Log: l.Name, First: end, Next: end, What: "what only the newer main directory had is permanently lost"})
+		r.losses = append(r.losses, health.Doubt{Log: l.Name, First: end, Next: end, What: "what only the newer main directory had is permanently lost"})
 	} else if r.behind && end < high {
-		r.doubts = append(r.doubts, health.Doubt{Log: l.Name, First: end, Next: high, What: "permanently lost, if they were assigned"})
+		r.losses = append(r.losses, health.Doubt{Log: l.Name, First: end, Next: high, What: "permanently lost, if they were assigned"})
 	} else if l.Policy().IsInterval() && durability.MachineStopped(r.Dir, w) {
-		r.doubts = append(r.doubts, recovery.IntervalDoubt(l, end, w))
+		r.losses = append(r.losses, recovery.IntervalLoss(l, end, w))
 	}
 	if r.behind && !r.disks.MainIsOlder {
-		r.doubts = append(r.doubts, w.Unrecorded(l.Name, end)...)
+		r.losses = append(r.losses, w.Unrecorded(l.Name, end)...)
 	}
 	for _, gap := range lost {
 		if known.Past(gap.First) >= gap.Next {
 			continue
 		}
-		r.doubts = append(r.doubts, health.Doubt{Log: l.Name, First: gap.First, Next: gap.Next, What: "permanently lost"})
+		r.losses = append(r.losses, health.Doubt{Log: l.Name, First: gap.First, Next: gap.Next, What: "permanently lost"})
 		sets := []layout.KV{layout.EncodeOffsetGap(l.GID, gap, layout.LostInRepair)}
 		if l.IsRaft() && !m.several {
 			sets = append(sets, uncheckedMark(l))

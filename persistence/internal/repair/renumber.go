@@ -61,7 +61,7 @@ func repairEntries(l *index.Log, v *segscan.Log, p *datadir.Pass, head []byte, a
 	last := l.LastEntry()
 	last.Index = max(last.Index, v.LastEntry.Index)
 	last.Term = max(last.Term, v.LastEntry.Term)
-	last.Index += recovery.DoubtSkip
+	last.Index += recovery.GapAfterLoss
 	m := layout.Mark{EntryID: last, Next: l.Next()}
 	n := &renumbering{payloadReader: payloadReader{l: l, pass: p}, last: last, index: reindexer{l: l}, aborts: aborts}
 	if err := l.ScanStored(l.Generation(), l.Start(), n.take); err != nil {
@@ -117,7 +117,7 @@ func (r *Repair) planAborts(m *logRepair, p *datadir.Pass, s snapshot, unused re
 	for _, a := range aborts {
 		if a.why != wasAborted {
 			what := fmt.Sprintf("the transaction of producer %d may have lost its marker, and is aborted", a.producer)
-			r.doubts = append(r.doubts, health.Doubt{Log: l.Name, First: a.first, Next: a.next, What: what})
+			r.losses = append(r.losses, health.Doubt{Log: l.Name, First: a.first, Next: a.next, What: what})
 		}
 	}
 	if len(aborts) == 0 {
@@ -175,7 +175,7 @@ func (n *renumbering) batch(e layout.Entry, value []byte) error {
 		n.next = n.begin
 	}
 	// Of the epoch behind them: with a newer one consumers would take all that follows
-	// for cut off.
+	// for truncated.
 	n.epoch = payload.LeaderEpoch()
 	if err := n.abortBelow(e.Base); err != nil {
 		return err

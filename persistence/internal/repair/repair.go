@@ -41,7 +41,7 @@ type Env struct {
 type Repair struct {
 	Env
 
-	doubts []health.Doubt
+	losses []health.Doubt
 	fresh  bool   // Badger is recreated
 	behind bool   // Badger may lack transactions at the end
 	kept   string // the one that was there
@@ -57,7 +57,7 @@ func Run(env Env, found check.Report, open func(*Repair) error) (check.Report, e
 	if err != nil {
 		return found, err
 	}
-	r := &Repair{Env: env, lost: lost, doubts: found.Doubts}
+	r := &Repair{Env: env, lost: lost, losses: found.Doubts}
 	r.Dir.ScanLogs = nil // the check has listed them
 	if check.AsideIsWhole(found) {
 		if err := r.putBack(); err != nil {
@@ -67,7 +67,7 @@ func Run(env Env, found check.Report, open func(*Repair) error) (check.Report, e
 	if err := open(r); err != nil {
 		return found, err
 	}
-	out := check.Report{Sequence: r.KV.Sequence(), Doubts: r.doubts, Kept: r.kept, LostDisks: lost}
+	out := check.Report{Sequence: r.KV.Sequence(), Doubts: r.losses, Kept: r.kept, LostDisks: lost}
 	out.Disks = slices.DeleteFunc(check.ListDisks(r.Dir), func(d check.DiskReport) bool { return slices.Contains(lost, d.Dir) })
 	p := r.Dir.BeginPass("verifying the result")
 	for _, l := range r.Catalogue.Indexes() {
@@ -109,7 +109,7 @@ func damagedName(dir string) string {
 	return dir + ".damaged-" + time.Now().UTC().Format("20060102T150405.000000")
 }
 
-// Accepts says whether the doubt in err is taken by a repair.
+// Accepts says whether err is damage that a repair deals with.
 func (r *Repair) Accepts(err error) bool {
 	return r != nil && health.IsDamage(err)
 }

@@ -40,7 +40,7 @@ func (r *Repair) repairReplicated(l *index.Log) error {
 		}
 	}
 	why := fmt.Sprintf("repaired: truncated to raft entry %d, offset %d; it ended at offset %d", last.Index, next, was)
-	r.doubts = append(r.doubts, health.Doubt{Log: l.Name, First: next, Next: was, What: "truncated on this node; will be fetched from the other replicas"})
+	r.losses = append(r.losses, health.Doubt{Log: l.Name, First: next, Next: was, What: "truncated on this node; will be fetched from the other replicas"})
 	l.SetLast(last)
 	l.SetEnd(next)
 	return r.Queue.Apply(writes.Changes{Sets: []layout.KV{{Key: keys.Unclean(l.GID), Value: []byte(why)}, {Key: keys.Accepted(l.GID), Value: []byte{1}}}})

@@ -54,11 +54,11 @@ func uncheckedMark(l *index.Log) layout.KV {
 	return layout.KV{Key: append(keys.Log(l.GID, keys.ConfState), keys.Unchecked), Value: []byte{1}}
 }
 
-// markIfDoubted marks the only replica of a partition that may have lost records.
-func (r *Repair) markIfDoubted(m *logRepair) error {
+// markIfPossiblyLost marks the only replica of a partition that may have lost records.
+func (r *Repair) markIfPossiblyLost(m *logRepair) error {
 	l := m.log
-	doubted := r.behind || r.onLostDisk[l.GID] || slices.ContainsFunc(r.doubts, func(d health.Doubt) bool { return d.Log == l.Name })
-	if m.several || !l.IsRaft() || !doubted {
+	possiblyLost := r.behind || r.onLostDisk[l.GID] || slices.ContainsFunc(r.losses, func(d health.Doubt) bool { return d.Log == l.Name })
+	if m.several || !l.IsRaft() || !possiblyLost {
 		return nil
 	}
 	return r.Queue.Apply(writes.Changes{Sets: []layout.KV{uncheckedMark(l)}})

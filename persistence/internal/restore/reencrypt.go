@@ -91,12 +91,12 @@ func (r *Restore) verifyReencrypted(logs []*index.Log) error {
 		return nil
 	}
 	for _, l := range logs {
-		_, doubts, err := check.Log(l, nil)
+		_, losses, err := check.Log(l, nil)
 		if err != nil {
 			return err
 		}
-		if len(doubts) > 0 {
-			return &health.ErrDamaged{Dir: r.dir.Path, Doubts: doubts}
+		if len(losses) > 0 {
+			return &health.ErrDamaged{Dir: r.dir.Path, Doubts: losses}
 		}
 	}
 	return nil

@@ -32,7 +32,7 @@ type Log struct {
 	Start, Next   record.Offset
 	files         []File
 	revocations   []revocation     // in the order of the log
-	cuts          []layout.EntryID // the entries that have truncated the log
+	truncations   []layout.EntryID // the entries that have truncated the log
 	holes         []string
 	Last          segment.Position
 	LastEntry     layout.EntryID // of a raft log
@@ -127,7 +127,7 @@ func (v *Log) take(f *segment.Frame) error {
 			return nil
 		}
 		if f.Cut {
-			v.cut(f)
+			v.truncate(f)
 		}
 		if f.Entry > v.LastEntry.Index {
 			v.LastEntry = layout.EntryID{Index: f.Entry, Term: max(f.Term, v.LastEntry.Term)}
@@ -155,10 +155,10 @@ func (v *Log) take(f *segment.Frame) error {
 	})
 }
 
-// cut forgets the batches that lost to the entry in f.
-func (v *Log) cut(f *segment.Frame) {
+// truncate forgets the batches that the entry in f has replaced.
+func (v *Log) truncate(f *segment.Frame) {
 	v.revocations = append(v.revocations, revocation{f.At, f.Entry, math.MaxUint64})
-	v.Next, v.cuts = f.Base, append(v.cuts, layout.EntryID{Index: f.Entry, Term: f.Term})
+	v.Next, v.truncations = f.Base, append(v.truncations, layout.EntryID{Index: f.Entry, Term: f.Term})
 }
 
 // takeState starts over from a state frame: frames before it that have its
@@ -207,9 +207,9 @@ func (v *Log) missing(p *datadir.Pass) (gaps []layout.Span, err error) {
 	return gaps, err
 }
 
-// DoubtLogs says what each log would keep and lose without Badger. It reads
+// PossibleLosses says what each log would keep and lose without Badger. It reads
 // every segment, and is asked only when the store refuses to open.
-func DoubtLogs(dd *datadir.Dir) (doubts []health.Doubt) {
+func PossibleLosses(dd *datadir.Dir) (losses []health.Doubt) {
 	all, err := All(dd, nil)
 	if err != nil {
 		return []health.Doubt{{What: err.Error()}}
@@ -219,32 +219,32 @@ func DoubtLogs(dd *datadir.Dir) (doubts []health.Doubt) {
 	for _, v := range all {
 		name := v.Name()
 		for _, hole := range v.holes {
-			doubts = append(doubts, health.Doubt{Log: name, What: hole})
+			losses = append(losses, health.Doubt{Log: name, What: hole})
 		}
 		gaps, err := v.missing(p)
 		if err != nil {
-			doubts = append(doubts, health.Doubt{Log: name, What: err.Error()})
+			losses = append(losses, health.Doubt{Log: name, What: err.Error()})
 		}
 		for _, gap := range gaps {
-			doubts = append(doubts, health.Doubt{Log: name, First: gap.First, Next: gap.Next, What: "not in the segments"})
+			losses = append(losses, health.Doubt{Log: name, First: gap.First, Next: gap.Next, What: "not in the segments"})
 		}
-		doubts = append(doubts, health.Doubt{Log: name, First: v.Next, Next: max(v.Next, record.Offset(w.High)),
+		losses = append(losses, health.Doubt{Log: name, First: v.Next, Next: max(v.Next, record.Offset(w.High)),
 			What: "if assigned, these offsets were stored only in Badger, as was sink progress since the last segment roll"})
-		doubts = append(doubts, w.Unrecorded(name, v.Next)...)
+		losses = append(losses, w.Unrecorded(name, v.Next)...)
 	}
-	return append(doubts, doubtOthers(dd, all, w)...)
+	return append(losses, lossesWithoutSegments(dd, all, w)...)
 }
 
-// doubtOthers says what logs may have held that have no segments, as those of
+// lossesWithoutSegments says what logs may have held that have no segments, as those of
 // topics whose batches are small: all of it is in Badger.
-func doubtOthers(dd *datadir.Dir, scanned []*Log, w durability.Checkpoint) (doubts []health.Doubt) {
+func lossesWithoutSegments(dd *datadir.Dir, scanned []*Log, w durability.Checkpoint) (losses []health.Doubt) {
 	ends, err := dd.LastEnds()
 	if err != nil {
-		doubts = append(doubts, health.Doubt{What: err.Error()})
+		losses = append(losses, health.Doubt{What: err.Error()})
 	}
 	made, err := durability.NewNames(dd)
 	if err != nil {
-		doubts = append(doubts, health.Doubt{What: err.Error()})
+		losses = append(losses, health.Doubt{What: err.Error()})
 	}
 	known := map[uint32]bool{}
 	for _, v := range scanned {
@@ -258,14 +258,14 @@ func doubtOthers(dd *datadir.Dir, scanned []*Log, w durability.Checkpoint) (doub
 			e.Next = max(e.Next, record.Offset(w.High))
 		}
 		if !known[e.GID] && e.Next > 0 {
-			doubts = append(doubts, health.Doubt{Log: e.Name, Next: e.Next, What: "if assigned, these offsets are stored only in Badger"})
+			losses = append(losses, health.Doubt{Log: e.Name, Next: e.Next, What: "if assigned, these offsets are stored only in Badger"})
 		}
 		if !known[e.GID] {
-			doubts = append(doubts, w.Unrecorded(e.Name, e.Next)...)
+			losses = append(losses, w.Unrecorded(e.Name, e.Next)...)
 		}
 		known[e.GID] = true
 	}
-	return doubts
+	return losses
 }
 
 func (v *Log) Name() string {
@@ -300,7 +300,7 @@ func (v *Log) scanPacks(dir string) error {
 
 // counts reports whether f, from outside the log's own segments, is a batch that no known truncation has removed.
 func (v *Log) counts(f *segment.Frame) bool {
-	return v.isBatch(f) && !slices.ContainsFunc(v.cuts, func(c layout.EntryID) bool { return f.Entry >= c.Index && f.Term < c.Term })
+	return v.isBatch(f) && !slices.ContainsFunc(v.truncations, func(c layout.EntryID) bool { return f.Entry >= c.Index && f.Term < c.Term })
 }
 
 // TakeCopy notes a packed or shared frame, and reports whether it counts.

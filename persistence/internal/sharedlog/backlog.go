@@ -12,31 +12,31 @@ import (
 const (
 	// maxBacklog bounds the shared segments together.
 	maxBacklog = 1 << 30
-	// With less room than pacedRoom the drains are too small to be worth waiting for.
+	// With less room than pacedRoom the evictions are too small to be worth waiting for.
 	pacedRoom = 16 << 20
 	// Writers get midRate halfway between the two thresholds, and never less than minRate.
 	midRate = 128 << 20
 	minRate = 1 << 20
-	// A drain without progress for stuckAfter is not waited for. A leader steps down after 6 s.
+	// An eviction without progress for stuckAfter is not waited for. A leader steps down after 6 s.
 	stuckAfter = 3 * time.Second
 )
 
-// Backlog is the state of the shared segments at one moment. It decides when they are drained and
+// Backlog is the state of the shared segments at one moment. It decides when they are emptied and
 // how fast they may grow.
 type Backlog struct {
 	Bytes   int64 // of the segments
-	Waiting int64 // about how much of that a drain has yet to move
-	Pinned  int64 // how much of it the last drain could not delete, for damage or lack of space
+	Waiting int64 // about how much of that an eviction has yet to move
+	Pinned  int64 // how much of it the last eviction could not delete, for damage or lack of space
 	Spare   int64 // the free space above the disk's reserve
-	// Stalled is for how long a running drain has made no progress.
+	// Stalled is for how long a running eviction has made no progress.
 	Stalled time.Duration
 }
 
 // limit leaves room for the copy that packing makes.
 func (b Backlog) limit() int64 { return min(maxBacklog, (b.Spare+b.Bytes)/4) }
 
-// thresholds returns the waiting bytes at which draining and pacing begin, and at which writers are
-// slowest. A drain deletes its segments only at its end, so twice the second must fit.
+// thresholds returns the waiting bytes at which eviction and pacing begin, and at which writers are
+// slowest. An eviction deletes its segments only at its end, so twice the second must fit.
 func (b Backlog) thresholds() (soft, hard int64) {
 	room := b.limit() - b.Pinned
 	return room / 16 * 5, room / 16 * 7
@@ -45,7 +45,7 @@ func (b Backlog) thresholds() (soft, hard int64) {
 // Admits reports whether so many more bytes may be shared.
 func (b Backlog) Admits(bytes int64) bool { return b.Bytes+bytes <= b.limit() }
 
-// Due reports whether the segments are to be drained, so long after the last drain began. Waiting
+// Due reports whether the segments are to be emptied, so long after the last eviction began. Waiting
 // gives each log more bytes for its fsync.
 func (b Backlog) Due(age time.Duration) bool {
 	patience := period.Wait(30*time.Second, 3*time.Second)
@@ -56,7 +56,7 @@ func (b Backlog) Due(age time.Duration) bool {
 	return b.Waiting > max(soft, 0) || age >= patience
 }
 
-// Paces reports whether writers wait for the drain: it is behind, and not stuck.
+// Paces reports whether writers wait for the eviction: it is behind, and not stuck.
 func (b Backlog) Paces() bool {
 	soft, _ := b.thresholds()
 	stuck := b.Stalled >= stuckAfter || b.limit()-b.Pinned < pacedRoom || b.Spare < b.Waiting
@@ -64,7 +64,7 @@ func (b Backlog) Paces() bool {
 }
 
 // Rate is how many bytes a second writers may add. It falls smoothly from unlimited to minRate
-// between the thresholds, and so settles at the drain's own rate, whatever that is.
+// between the thresholds, and so settles at the eviction's own rate, whatever that is.
 func (b Backlog) Rate() int64 {
 	if !b.Paces() {
 		return pacing.Unlimited
@@ -88,14 +88,14 @@ func (b Backlog) Through(segments []segment.Info, done uint32) uint32 {
 	return through
 }
 
-// Progress follows the writers and the drain. Within a drain its counts are estimates; the end of
+// Progress follows the writers and the eviction. Within an eviction its counts are estimates; the end of
 // each corrects them, so errors do not add up. It is safe for concurrent use.
 type Progress struct {
 	mu      sync.Mutex
-	written int64 // since the last drain began
+	written int64 // since the last eviction began
 	rolled  int64 // written before that, and neither moved nor pinned
 	pinned  int64
-	stepped time.Time // zero between drains
+	stepped time.Time // zero between evictions
 }
 
 // Wrote counts bytes that were added to the segments.
@@ -105,21 +105,21 @@ func (p *Progress) Wrote(bytes int64) {
 	p.written += bytes
 }
 
-// Begin notes that a drain takes on all that was written.
+// Begin notes that an eviction takes on all that was written.
 func (p *Progress) Begin(now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.written, p.rolled, p.stepped = 0, p.rolled+p.written, now
 }
 
-// Step notes that the drain has made progress, and moved so many bytes by it.
+// Step notes that the eviction has made progress, and moved so many bytes by it.
 func (p *Progress) Step(now time.Time, bytes int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.rolled, p.stepped = max(p.rolled-bytes, 0), now
 }
 
-// End notes what the drain has left for the next one, and what it has failed to delete.
+// End notes what the eviction has left for the next one, and what it has failed to delete.
 func (p *Progress) End(left, pinned int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -33,27 +33,27 @@ func TestTheBacklogFollowsTheFreeSpace(t *testing.T) {
 	}
 }
 
-// Writers offer four times what the drain moves, for ten minutes.
-func TestWritersSettleAtTheRateOfTheDrainAndAreNeverRefused(t *testing.T) {
+// Writers offer four times what the eviction moves, for ten minutes.
+func TestWritersConvergeOnTheRateOfEvictionAndAreNeverRefused(t *testing.T) {
 	const perSecond = 500 // steps
 	for _, spare := range []int64{plenty, 400 * mib} {
-		for _, drainRate := range []int64{3 * mib, 100 * mib, 500 * mib} {
+		for _, evictionRate := range []int64{3 * mib, 100 * mib, 500 * mib} {
 			var progress Progress
 			var bytes, rolled, moved, thisSecond int64
 			now := time.Unix(1000, 0)
 			for step := 1; step <= 600*perSecond; step++ {
 				now = now.Add(time.Second / perSecond)
 				b := progress.Backlog(now, bytes, spare-bytes-moved)
-				wrote := min(4*drainRate, b.Rate()) / perSecond
+				wrote := min(4*evictionRate, b.Rate()) / perSecond
 				if !b.Admits(wrote) {
-					t.Fatalf("with a drain of %d MiB/s, %+v refuses writes", drainRate/mib, b)
+					t.Fatalf("with eviction at %d MiB/s, %+v refuses writes", evictionRate/mib, b)
 				}
 				progress.Wrote(wrote)
 				bytes, thisSecond = bytes+wrote, thisSecond+wrote
 				switch {
 				case moved < rolled:
-					moved += drainRate / perSecond
-					progress.Step(now, drainRate/perSecond)
+					moved += evictionRate / perSecond
+					progress.Step(now, evictionRate/perSecond)
 				case rolled > 0:
 					bytes, rolled, moved = bytes-rolled, 0, 0
 					progress.End(0, 0)
@@ -62,8 +62,8 @@ func TestWritersSettleAtTheRateOfTheDrainAndAreNeverRefused(t *testing.T) {
 					progress.Begin(now)
 				}
 				if step%perSecond == 0 {
-					if thisSecond < drainRate*8/10 {
-						t.Fatalf("with a drain of %d B/s, writers made %d in second %d", drainRate, thisSecond, step/perSecond)
+					if thisSecond < evictionRate*8/10 {
+						t.Fatalf("with eviction at %d B/s, writers made %d in second %d", evictionRate, thisSecond, step/perSecond)
 					}
 					thisSecond = 0
 				}
@@ -83,7 +83,7 @@ func TestTheRateFallsGradually(t *testing.T) {
 	}
 }
 
-func TestNobodyWaitsForADrainThatIsStuck(t *testing.T) {
+func TestNobodyWaitsForAnEvictionThatIsStuck(t *testing.T) {
 	var progress Progress
 	now := time.Unix(1000, 0)
 	want := func(when string, bytes, spare, rate int64) {

@@ -34,7 +34,7 @@ const segmentBytes = 64 << 20
 type Log struct {
 	// Segments is for reading. It is nil until Open.
 	Segments *segment.Log
-	// Progress is kept by the writer and the drain.
+	// Progress is kept by the writer and the evictor.
 	Progress Progress
 	// Deleting is held by Release, and by a backup until it has linked the segments.
 	Deleting sync.Mutex

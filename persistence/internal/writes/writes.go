@@ -1,4 +1,4 @@
-// Package writes is the write queue as the store's other parts see it.
+// Package writes is the write queue as the store's other components see it.
 package writes
 
 import (

@@ -91,7 +91,7 @@ func takeStep(ctx context.Context, q session.PeerRequest, ref partition.MirrorRe
 	}
 	switch {
 	case slices.Contains(q.Seal, ref.ID().Topic):
-		return ref.SealForCut(ctx)
+		return ref.SealBeforeHiding(ctx)
 	case q.Step == linkapi.Sealing:
 		return ref.Seal(ctx)
 	case q.Step != linkapi.Promoted:

@@ -31,7 +31,7 @@ type Source struct {
 	indirect map[string]bool
 	// inSinks says of each line whether it is below the YAML key sinks.
 	inSinks []bool
-	// shown caches Line: one long line can have thousands of faults.
+	// shown caches Line: one long line can have thousands of errors.
 	shown map[int]string
 }
 

@@ -17,7 +17,7 @@ type Result struct {
 	Topology *topologies.Topology
 	// From has the earlier names of components that inherit stored state, by topologies.Change.Part.
 	From map[string]Names
-	// Warnings say what is repeated or stays behind where a rename is unclear, likewise by part.
+	// Warnings say what is repeated or stays behind where a rename is unclear, by the same key.
 	Warnings map[string]string
 	// Returning are the agents that were removed, or belonged to another topology.
 	Returning []string
@@ -69,7 +69,7 @@ func (table Table) resolve(t *topologies.Topology, busy []string, stored []Names
 			sharesInput(old, a) && sharesOutput(old, a) // as when a file is moved, split or merged
 		components := matchComponents(old, a, renamable(old, a, stored), !related)
 		for c, before := range components.from {
-			r.From[a.part(c)] = Names{old.Name, before.Name}
+			r.From[a.pathOf(c)] = Names{old.Name, before.Name}
 			review.from[c], review.to[before] = before, c
 		}
 	}

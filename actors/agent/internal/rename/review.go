@@ -24,7 +24,7 @@ type placed struct {
 	graph graph
 }
 
-func (p placed) String() string { return p.agent.part(p.Component) }
+func (p placed) String() string { return p.agent.pathOf(p.Component) }
 
 func presentIn(agents []*Agent) (all []placed) {
 	for _, a := range agents {
@@ -98,8 +98,8 @@ func (r review) warnOfOthers(others []*Agent) {
 			remedy = "remove it from its topology first"
 		}
 		for _, c := range a.Components {
-			if r.warnings[a.part(c)] == "" && keepsPosition(c) && overlap(c.Endpoints, other.inputs()) {
-				r.warnings[a.part(c)] = fmt.Sprintf("it resends what agent %s of topology %s has already sent from the same machine; to rename that agent, %s", other.Name, other.Topology, remedy)
+			if r.warnings[a.pathOf(c)] == "" && keepsPosition(c) && overlap(c.Endpoints, other.inputs()) {
+				r.warnings[a.pathOf(c)] = fmt.Sprintf("it resends what agent %s of topology %s has already sent from the same machine; to rename that agent, %s", other.Name, other.Topology, remedy)
 			}
 		}
 	}

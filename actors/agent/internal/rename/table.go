@@ -94,7 +94,7 @@ func (t Table) Renamed() map[string]topologies.Identity {
 	for _, a := range t {
 		add("agent/"+a.Name, a.Entry)
 		for _, c := range a.Components {
-			add(a.part(c), c.Entry)
+			add(a.pathOf(c), c.Entry)
 		}
 	}
 	return renamed
@@ -157,7 +157,7 @@ func (a *Agent) present(category kinds.Category) []*Component {
 	return filter(a.Components, func(c *Component) bool { return c.Category == category && !c.Removed })
 }
 
-func (a *Agent) part(c *Component) string {
+func (a *Agent) pathOf(c *Component) string {
 	return topologies.Change{Agent: a.Name, Category: c.Category, Name: c.Name}.Part()
 }
 

@@ -17,7 +17,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// Raft is what these parts use of a replica.Member.
+// Raft is what this package uses of a replica.Member.
 type Raft interface {
 	Status() replica.Status
 	Alone() bool
@@ -79,8 +79,8 @@ func InSync(s *Status, voter uint64) bool {
 }
 
 // Stored are the members of the group as log has them.
-func Stored(log raftstate.Log, founders []uint64) (*raftpb.ConfState, error) {
-	conf := &raftpb.ConfState{Voters: founders}
+func Stored(log raftstate.Log, bootstrapVoters []uint64) (*raftpb.ConfState, error) {
+	conf := &raftpb.ConfState{Voters: bootstrapVoters}
 	v, ok, err := log.Get(log.StateKey(persistence.KeyConfState))
 	if err == nil && ok {
 		conf.Reset()

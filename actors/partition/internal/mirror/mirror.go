@@ -197,7 +197,7 @@ func FillGaps(next record.Offset, batches []record.Batch, end record.Offset) (al
 		if err := checkMirrored(b); err != nil {
 			return nil, fmt.Errorf("the batch after offset %d: %w", next-1, err)
 		}
-		if b.Blank() { // the source's replicas cut their gaps differently
+		if b.Blank() { // the source's replicas split their gaps differently
 			end = max(end, b.LastOffset()+1)
 			continue
 		}

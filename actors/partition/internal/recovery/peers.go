@@ -107,7 +107,7 @@ func (p *Peers) askToRecopy(log *persistence.Log) error {
 
 // Others are the other members, by the log or by the metadata.
 func (p *Peers) Others(log *persistence.Log) ([]uint64, error) {
-	conf, err := members.Stored(log, p.Founders)
+	conf, err := members.Stored(log, p.BootstrapVoters)
 	if err != nil {
 		return nil, err
 	}

@@ -34,9 +34,9 @@ type Env struct {
 		Status() members.Status
 		Survey(done func(members.Status, error))
 	}
-	Founders []uint64
-	Assigned func() []uint64       // see partition.Env; it may be nil
-	Send     func(*raftpb.Message) // to another member; nil: the node is not in a cluster
+	BootstrapVoters []uint64
+	Assigned        func() []uint64       // see partition.Env; it may be nil
+	Send            func(*raftpb.Message) // to another member; nil: the node is not in a cluster
 	// WhileAlive starts a goroutine, and reports false instead once the partition stops.
 	WhileAlive func(func()) bool
 	Restart    func() // the actor
@@ -117,7 +117,7 @@ func (p *Repairer) Discards(log *persistence.Log) bool { return p.discard.Load()
 
 // Unreadable takes a failed read for damage, unless it has another explanation.
 func (p *Repairer) Unreadable(err error) {
-	transient := []error{persistence.ErrCut, persistence.ErrTrimmed, persistence.ErrClosed, persistence.ErrStopped, persistence.ErrNoSpace, persistence.ErrOffline}
+	transient := []error{persistence.ErrTruncated, persistence.ErrTrimmed, persistence.ErrClosed, persistence.ErrStopped, persistence.ErrNoSpace, persistence.ErrOffline}
 	if d := p.damage.Load(); d != nil && !slices.ContainsFunc(transient, func(t error) bool { return errors.Is(err, t) }) {
 		p.noteDamage(d, err)
 	}

@@ -41,7 +41,7 @@ func ParseTrim(data []byte) (record.Offset, error) {
 	return record.Offset(binary.BigEndian.Uint64(data[1:])), nil
 }
 
-// trimShare: retention says so when it gives back this share of the log at
+// trimShare: retention says so when it reclaims this share of the log at
 // least, so that a log has few such entries however busy it is.
 const trimShare = 64
 
@@ -58,7 +58,7 @@ type Raft interface {
 type Trims struct {
 	View *view.View
 	Raft Raft
-	// TrimTo gives back what lies below an offset, and then calls Answer.
+	// TrimTo reclaims what lies below an offset, and then calls Answer.
 	TrimTo func(record.Offset)
 
 	trims []trim

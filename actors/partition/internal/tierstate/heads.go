@@ -114,7 +114,7 @@ func (h *Heads) Drop() {
 	}
 }
 
-// BeginAt deletes the records below to, in both tiers. It does not wait for the store.
+// BeginAt deletes the records below to, in both tiers. It does not wait for the object store.
 func (h *Heads) BeginAt(to record.Offset, done func(record.Offset, error)) {
 	next := h.newestHead()
 	if next.Empty() && h.State.Head().Empty() {
@@ -192,7 +192,7 @@ func (h *Heads) evictSkipped(gap record.Batch) record.Offset {
 }
 
 // A partition that was restored without records starts over with nothing but an offset gap. If it is
-// tiered, it serves nobody until its leader has asked the store: consumers would skip the tiered
+// tiered, it serves nobody until its leader has asked the tier: consumers would skip the tiered
 // records, and producers could be given their offsets.
 
 // LossGap is the least gap after an unclean election.
@@ -231,12 +231,12 @@ func DroppedByRepairs(log Log) (ranges []tierstore.Range) {
 	return ranges
 }
 
-// headMayBeStale reports that a repair may have lost the newest Head. Such a log waits for the store too.
+// headMayBeStale reports that a repair may have lost the newest Head. Such a log waits for the tier too.
 func (h *Heads) headMayBeStale() bool {
 	return h.repairLoss.MinHeadTerm > 0 && h.State.Head().Term < h.repairLoss.MinHeadTerm
 }
 
-// HoldsDeletes reports that no records may be deleted before the store was asked.
+// HoldsDeletes reports that no records may be deleted before the tier was asked.
 func (h *Heads) HoldsDeletes() bool {
 	s := h.State
 	return (h.headMayBeStale() || s.awaitsGapCheck()) && s.AwaitsTier() || s.AwaitsBackupCheck() && !s.Refilling()
@@ -266,7 +266,7 @@ func (h *Heads) Resume(end record.Offset, head tierstore.Head, next record.Offse
 
 // An unclean election ends the log with an offset gap, and the tier may have records inside that.
 // Consumers that crossed the gap would skip them, and a record after it would keep them out of the
-// log. So the partition serves nobody until its leader has asked the store, and committed a Head.
+// log. So the partition serves nobody until its leader has asked the tier, and committed a Head.
 
 // electionTerm returns the term of the unclean election that has appended b, or 0. The gaps of
 // failovers and of restores from the tier have no leader epoch.
@@ -312,9 +312,9 @@ func (h *Heads) PublishWithHolds(publish func()) {
 	}
 }
 
-// A partition that has lost all its replicas may have a copy in the store, whose records need their
+// A partition that has lost all its replicas may have a copy in the tier, whose records need their
 // old offsets. So its first leader makes no offset gap, and commits a Head with Refilling instead.
-// Until a later Head clears that, the log is a mirror of the store and serves no client, whoever
+// Until a later Head clears that, the log is a mirror of the tier and serves no client, whoever
 // leads it and however often it restarts.
 
 // BeginRefill implements replica.Config.Refill.

@@ -28,11 +28,11 @@ import (
 //   - Only a later Head, or a snapshot, replaces the Head.
 //   - A hold is set before the offsets that it guards are published, and cleared afterwards.
 type State struct {
-	Tier    *tierstore.Tier // nil: the node has no store
+	Tier    *tierstore.Tier // nil: the node has no tier
 	Enabled func() bool     // remote.storage.enable
 	Mirror  func() bool     // a link owns the partition
 
-	// RepairMarked: the log has a repair's mark. RepairHeld: it waits for the store because of that.
+	// RepairMarked: the log has a repair's mark. RepairHeld: it waits for the tier because of that.
 	RepairMarked, RepairHeld atomic.Bool
 
 	head         atomic.Pointer[tierstore.Head] // nil: never tiered
@@ -80,7 +80,7 @@ func (s *State) ApplyHead(state *partitionlog.State, data []byte) record.Offset 
 	return h.Start
 }
 
-// Refilling reports that the log is a mirror of the store; see BeginRefill.
+// Refilling reports that the log is a mirror of the tier; see BeginRefill.
 func (s *State) Refilling() bool {
 	h := s.head.Load()
 	return h != nil && h.Refilling

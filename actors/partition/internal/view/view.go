@@ -1,4 +1,5 @@
-// Package view says which replica a part belongs to, and where that replica stands in its log and its Raft group.
+// Package view says which replica a component belongs to, and where that replica stands in its
+// log and its Raft group.
 package view
 
 import (
@@ -20,8 +21,8 @@ func (id ID) String() string { return fmt.Sprintf("%s-%d", id.Topic, id.Index) }
 // ErrNotLeader refuses what only a replica that is Leading does.
 var ErrNotLeader = errors.New("this node is not the partition's leader")
 
-// View belongs to the actor's goroutine. The core writes it and the parts read it, except that a
-// part which proposes batches moves Next past them.
+// View belongs to the actor's goroutine. The core writes it and the other components read it,
+// except that one which proposes batches moves Next past them.
 type View struct {
 	ID     ID
 	Node   uint64

@@ -12,9 +12,9 @@ import (
 	"github.com/sluicehq/sluice/topologies"
 )
 
-// javaPart is a Flume ElasticSearchEventSerializer or IndexNameBuilder in a JVM.
+// javaPlugin is a Flume ElasticSearchEventSerializer or IndexNameBuilder in a JVM.
 // Its methods do nothing on nil.
-type javaPart struct {
+type javaPlugin struct {
 	spec    jvm.Spec
 	plugin  *jvm.Plugin
 	answers []javaAnswer // for each event of the batch
@@ -25,35 +25,35 @@ type javaAnswer struct {
 	thrown error
 }
 
-// newJavaPart returns nil unless the property names a Java class. It starts nothing.
-func newJavaPart(sink topologies.Settings, env api.Env, property, method string, more map[string]string) *javaPart {
+// newJavaPlugin returns nil unless the property names a Java class. It starts nothing.
+func newJavaPlugin(sink topologies.Settings, env api.Env, property, method string, more map[string]string) *javaPlugin {
 	settings, ok := topologies.ClassPart(sink, property)
 	if !ok {
 		return nil
 	}
 	config, _ := jvm.ConfigFor(settings, env.Log) // the error is in sink.Err
-	return &javaPart{spec: jvm.Spec{Config: config, Adapter: "Documents", Args: func(e *jvm.Encoder) {
+	return &javaPlugin{spec: jvm.Spec{Config: config, Adapter: "Documents", Args: func(e *jvm.Encoder) {
 		e.Component(settings)
 		e.Map(more)
 		e.Text(method)
 	}}}
 }
 
-func (j *javaPart) start(env api.Env) (err error) {
+func (j *javaPlugin) start(env api.Env) (err error) {
 	if j != nil {
 		j.plugin, err = jvm.Supervise(jvm.WithCounters(context.Background(), &env.Counters.Java), j.spec)
 	}
 	return err
 }
 
-func (j *javaPart) close() {
+func (j *javaPlugin) close() {
 	if j != nil && j.plugin != nil {
 		j.plugin.Close()
 	}
 }
 
 // ask fills answers. An error is the JVM's, not an event's.
-func (j *javaPart) ask(ctx context.Context, batch *api.Batch) error {
+func (j *javaPlugin) ask(ctx context.Context, batch *api.Batch) error {
 	if j == nil {
 		return nil
 	}
@@ -72,7 +72,7 @@ func (j *javaPart) ask(ctx context.Context, batch *api.Batch) error {
 }
 
 // appendDocument adds the document of event n as one line. After an error dst is unchanged.
-func (j *javaPart) appendDocument(dst []byte, n int) ([]byte, error) {
+func (j *javaPlugin) appendDocument(dst []byte, n int) ([]byte, error) {
 	answer, line := j.answers[n], bytes.NewBuffer(dst)
 	if answer.thrown != nil {
 		return dst, answer.thrown
@@ -84,7 +84,7 @@ func (j *javaPart) appendDocument(dst []byte, n int) ([]byte, error) {
 }
 
 // appendIndex is indexNamer.append for event n.
-func (j *javaPart) appendIndex(dst []byte, namer *indexNamer, n int) ([]byte, error) {
+func (j *javaPlugin) appendIndex(dst []byte, namer *indexNamer, n int) ([]byte, error) {
 	if err := j.answers[n].thrown; err != nil {
 		return dst, err
 	}
@@ -93,8 +93,8 @@ func (j *javaPart) appendIndex(dst []byte, namer *indexNamer, n int) ([]byte, er
 
 // readJava reads the parts of the sink that are Java classes.
 func (c *settings) readJava(s topologies.Settings, env api.Env) {
-	c.javaSerializer = newJavaPart(s, env, "serializer", "getContentBuilder", nil)
-	c.javaIndex = newJavaPart(s, env, "indexNameBuilder", "getIndexName", map[string]string{"indexName": strings.TrimSpace(s.String("indexName"))})
+	c.javaSerializer = newJavaPlugin(s, env, "serializer", "getContentBuilder", nil)
+	c.javaIndex = newJavaPlugin(s, env, "indexNameBuilder", "getIndexName", map[string]string{"indexName": strings.TrimSpace(s.String("indexName"))})
 }
 
 func (c *settings) startJava(env api.Env) error {

@@ -31,7 +31,7 @@ type settings struct {
 	serialize serializer
 	recordSettings
 	// These take the place of serialize and index, unless they are nil.
-	javaSerializer, javaIndex *javaPart
+	javaSerializer, javaIndex *javaPlugin
 	create                    bool // the bulk operation is create, not index
 }
 

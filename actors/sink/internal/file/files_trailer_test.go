@@ -38,7 +38,7 @@ func TestEachFileEndsWithItsTrailer(t *testing.T) {
 	}
 }
 
-// No batch follows the trailer, so without a commit of its own the next run would cut it off.
+// No batch follows the trailer, so without a commit of its own the next run would truncate it away.
 func TestATrailerSurvivesACrash(t *testing.T) {
 	w, dir := &world{}, t.TempDir()
 	env, kept := w.env(true), make(chan struct{}, 10)

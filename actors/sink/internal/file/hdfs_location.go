@@ -117,7 +117,7 @@ func expandHost(host string) (string, error) {
 	return string(expanded), err
 }
 
-// splitPattern cuts an absolute pattern behind the last directory without an escape.
+// splitPattern splits an absolute pattern behind the last directory without an escape.
 func splitPattern(pattern string) (dir, below string) {
 	for i := range pattern {
 		if escape.EscapeAt(pattern[i:]) != "" || escape.FieldEscapeAt(pattern[i:]) != "" {

@@ -21,12 +21,12 @@ func (s *Set) Has(name string) bool {
 func (s *Set) TopicOf(name string) (topic string, known bool) {
 	topic = strings.TrimPrefix(name, tablePrefix+s.options.Lake+"/")
 	topic = topic[:max(0, strings.LastIndexByte(topic, '/'))]
-	cutAt := 249 // see tableName and plainTableName
+	truncateAt := 249 // see tableName and plainTableName
 	if s.options.Plain {
-		cutAt = 449
+		truncateAt = 449
 	}
 	shared := s.options.Plain && topic == ""
-	return topic, !shared && utf8.RuneCountInString(topic) < cutAt && !strings.Contains(topic, "?")
+	return topic, !shared && utf8.RuneCountInString(topic) < truncateAt && !strings.Contains(topic, "?")
 }
 
 // Fitting returns a function that lists the tables which have all columns of a file. It looks at

@@ -8,29 +8,29 @@ import (
 func TestOnlyAStrictTableKeepsToWhatSparkReads(t *testing.T) {
 	const millis = `{"type":"long","logicalType":"timestamp-millis"}`
 	for name, steps := range map[string][]struct {
-		landing
+		rowCase
 		strict string
 	}{
 		"a long becomes a double": {
-			{landing{avroV(`"long"`), `{"v":1}`, `{"v":1}`}, `{"v":1}`},
-			{landing{avroV(`"double"`), `{"v":1.5}`, `v to double: {"v":1.5}`}, `v to double: {"v":1.5}`},
-			{landing{avroV(`["double",` + millis + `]`), `{"v":2.5}`, `{"v":2.5}`}, `{"v":2.5}`},
+			{rowCase{avroV(`"long"`), `{"v":1}`, `{"v":1}`}, `{"v":1}`},
+			{rowCase{avroV(`"double"`), `{"v":1.5}`, `v to double: {"v":1.5}`}, `v to double: {"v":1.5}`},
+			{rowCase{avroV(`["double",` + millis + `]`), `{"v":2.5}`, `{"v":2.5}`}, `{"v":2.5}`},
 		},
 		"milliseconds become the microseconds that strict files have already": {
-			{landing{avroV(millis), `{"v":0}`, `{"v":"1970-01-01T00:00:00Z"}`}, `{"v":"1970-01-01T00:00:00Z"}`},
-			{landing{avroV(strings.Replace(millis, "millis", "micros", 1)), `{"v":1}`, `v to timestamp-micros: {"v":"1970-01-01T00:00:00.000001Z"}`}, `{"v":"1970-01-01T00:00:00.000001Z"}`},
+			{rowCase{avroV(millis), `{"v":0}`, `{"v":"1970-01-01T00:00:00Z"}`}, `{"v":"1970-01-01T00:00:00Z"}`},
+			{rowCase{avroV(strings.Replace(millis, "millis", "micros", 1)), `{"v":1}`, `v to timestamp-micros: {"v":"1970-01-01T00:00:00.000001Z"}`}, `{"v":"1970-01-01T00:00:00.000001Z"}`},
 		},
 		"a time of day becomes the text that strict files have already": {
-			{landing{avroV(`{"type":"int","logicalType":"time-millis"}`), `{"v":1}`, `{"v":1}`}, `{"v":1}`},
-			{landing{avroV(`"boolean"`), `{"v":true}`, `v to text: {"v":"true"}`}, `{"v":"true"}`},
-			{landing{avroV(`{"type":"int","logicalType":"time-millis"}`), `{"v":1}`, `{"v":"00:00:00.001000"}`}, `{"v":"00:00:00.001000"}`},
+			{rowCase{avroV(`{"type":"int","logicalType":"time-millis"}`), `{"v":1}`, `{"v":1}`}, `{"v":1}`},
+			{rowCase{avroV(`"boolean"`), `{"v":true}`, `v to text: {"v":"true"}`}, `{"v":"true"}`},
+			{rowCase{avroV(`{"type":"int","logicalType":"time-millis"}`), `{"v":1}`, `{"v":"00:00:00.001000"}`}, `{"v":"00:00:00.001000"}`},
 		},
 		"a time becomes its count": {
-			{landing{avroV(millis), `{"v":1}`, `{"v":"1970-01-01T00:00:00.001Z"}`}, `{"v":"1970-01-01T00:00:00.001Z"}`},
-			{landing{avroV(`"long"`), `{"v":2}`, `{"v":"1970-01-01T00:00:00.002Z"}`}, `{"v":"1970-01-01T00:00:00.002Z"}`},
+			{rowCase{avroV(millis), `{"v":1}`, `{"v":"1970-01-01T00:00:00.001Z"}`}, `{"v":"1970-01-01T00:00:00.001Z"}`},
+			{rowCase{avroV(`"long"`), `{"v":2}`, `{"v":"1970-01-01T00:00:00.002Z"}`}, `{"v":"1970-01-01T00:00:00.002Z"}`},
 		},
 		"names": {
-			{landing{jsonSchema(`{"properties":{"log.level":{"type":"string"}}}`), `{"log.level":"x"}`, `{"log.level":"x"}`}, `{"log_level":"x"}`},
+			{rowCase{jsonSchema(`{"properties":{"log.level":{"type":"string"}}}`), `{"log.level":"x"}`, `{"log.level":"x"}`}, `{"log_level":"x"}`},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

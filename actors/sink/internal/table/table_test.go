@@ -149,7 +149,7 @@ func (s *sink) mustLand(r Record, want string) {
 	}
 }
 
-type landing struct {
+type rowCase struct {
 	schema.Definition
 	value, row string
 }
@@ -159,7 +159,7 @@ const (
 	bank = `{"type":"record","name":"Bank","fields":[{"name":"n","type":"int"}]}`
 )
 
-var histories = map[string][]landing{
+var histories = map[string][]rowCase{
 	"a union gains a record": {
 		{avroV(`["null",` + card + `]`), `{"v":{"n":7}}`, `{"v":{"n":7}}`},
 		{avroV(`[` + bank + `,"null",` + card + `]`), `{"v":{"Card":{"n":7}}}`, `{"v":{"n":7}}`},
@@ -448,7 +448,7 @@ func TestAnAliasInAVersionWithoutRecordsCounts(t *testing.T) {
 
 func TestAnUnrelatedMessageOfTheSameNameIsNoRename(t *testing.T) {
 	s := newSink(t, Options{})
-	for _, l := range []landing{
+	for _, l := range []rowCase{
 		{proto(`int32 paid = 1; E e = 2; enum E { OK = 0; }`), `{"paid":5}`, `{"paid":5,"e":"OK"}`},
 		{proto(`int32 refund = 1; E e = 2; enum E { LOST = 0; }`), `{"refund":5}`, `{"paid":null,"e":"LOST","refund":5}`},
 	} {

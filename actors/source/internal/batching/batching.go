@@ -22,7 +22,7 @@ const (
 	restMax = 1 << 20
 )
 
-// LineLimit is the longest next record, given whether the one before was cut.
+// LineLimit is the longest next record, given whether the one before was split.
 func LineLimit(split bool) int {
 	if split {
 		return restMax
@@ -52,10 +52,9 @@ func Fit(out api.Out, size int) int {
 	return max(size, 1)
 }
 
-// HandOver hands slab over for as long as it takes; with Flume's defects it
-// drops it when the channels stay full. It is false when the source has to
-// stop.
-func HandOver(ctx context.Context, out api.Out, slab *record.Slab, drop bool, counters *api.Counters) bool {
+// EmitOrDrop emits slab, however long that takes. With drop, which is Flume's behaviour, it
+// drops slab when the channels stay full. It returns false when the source has to stop.
+func EmitOrDrop(ctx context.Context, out api.Out, slab *record.Slab, drop bool, counters *api.Counters) bool {
 	n := slab.Len()
 	if !drop {
 		err := out.Emit(ctx, slab, api.Checkpoint{})

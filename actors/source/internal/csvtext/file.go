@@ -28,7 +28,7 @@ type Text struct {
 	Ends bool
 }
 
-// File cuts one file into records, and tells the header line of each. Call Seek, then IndexEnd for
+// File splits one file into records, and tells the header line of each. Call Seek, then IndexEnd for
 // each record of a batch, and then Mark. It belongs to the goroutine of its Config.
 //
 // Its state follows from the file's content before the position: after a restart or a rewind,

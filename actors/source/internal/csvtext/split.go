@@ -103,7 +103,7 @@ func closingQuote(text []byte) (end int, doubled bool) {
 	}
 }
 
-// Splitter cuts records into values. It belongs to one goroutine.
+// Splitter splits records into values. It belongs to one goroutine.
 type Splitter struct {
 	values   [][]byte
 	unquoted []byte

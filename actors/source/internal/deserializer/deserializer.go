@@ -1,4 +1,4 @@
-// Package deserializer cuts a finished file into records: lines, Avro datums or blobs.
+// Package deserializer splits a finished file into records: lines, Avro datums or blobs.
 package deserializer
 
 import (
@@ -26,7 +26,7 @@ import (
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
-// Deserializer cuts one file into records. Each file gets a new one.
+// Deserializer splits one file into records. Each file gets a new one.
 type Deserializer interface {
 	// Seek makes pos, a position that place answered earlier, the next to be
 	// read.
@@ -50,7 +50,7 @@ type SpooledFile struct {
 	Path   string // of a local file
 	Size   int64
 	Compat bool
-	// Truncated is called with the place of a line or blob that was cut.
+	// Truncated is called with the place of a line or blob that was over the limit.
 	Truncated func(pos int64)
 	Log       *slog.Logger
 

@@ -4,7 +4,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// cutJoined is cut for events of several lines. It uses whole events only, so that a
+// cutJoined is lines.cut for events of several lines. It uses whole events only, so that a
 // position is always the start of one.
 func (l *lines) cutJoined(batch *record.Slab, n, batchSize int, last bool) (used int, err error) {
 	j := l.joiner

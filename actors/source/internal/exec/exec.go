@@ -324,7 +324,7 @@ func diedOfSignal(state *os.ProcessState) bool { return state.ExitCode() < 0 || 
 // lost.
 func (s *execSource) push(storing context.Context, c *lineCollector, out api.Out) {
 	n := min(c.count(), s.batchSize)
-	if !batching.HandOver(storing, out, c.batch(n), false, s.counters) {
+	if !batching.EmitOrDrop(storing, out, c.batch(n), false, s.counters) {
 		s.log.Warn("command output lost: the source stopped before the channel accepted it", "lines", n)
 	}
 	c.drop(n)

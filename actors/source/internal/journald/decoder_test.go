@@ -42,7 +42,7 @@ func TestOutputThatEndsAnywhereYieldsOnlyWholeEntries(t *testing.T) {
 	input := first + someCursor + binaryField("MESSAGE", "t\n\nwo") + "A=b\n\n"
 	for end := len(first); end < len(input); end++ {
 		if got, err := decodeAll(input[:end]); !slices.Equal(got, []string{"one"}) || !errors.Is(err, io.EOF) {
-			t.Fatalf("cut after %d bytes: got %q, %v; want the first entry and EOF", end, got, err)
+			t.Fatalf("truncated after %d bytes: got %q, %v; want the first entry and EOF", end, got, err)
 		}
 	}
 }

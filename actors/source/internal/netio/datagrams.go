@@ -64,7 +64,7 @@ func (u *Datagrams) Run(ctx context.Context, out api.Out) error {
 	storing.Go(func() {
 		defer api.Recover(ctx)
 		for slab := range waiting {
-			batching.HandOver(finish.Context(ctx), out, slab, u.env.Compat, u.env.Counters)
+			batching.EmitOrDrop(finish.Context(ctx), out, slab, u.env.Compat, u.env.Counters)
 		}
 	})
 	defer storing.Wait()

@@ -88,8 +88,8 @@ func (s *source) warnOfNulls(ctx context.Context) error {
 // raiseHorizon sets the bound to the highest key, if there are new rows.
 func (s *source) raiseHorizon(ctx context.Context) error {
 	top, err := s.readPage(ctx, topRow, s.limit, false)
-	if err == nil && top.cut {
-		top.rows = []row{{key: top.cutKey}} // its size is an error only when its turn comes
+	if err == nil && top.truncated {
+		top.rows = []row{{key: top.overflowKey}} // its size is an error only when its turn comes
 	}
 	if err != nil || len(top.rows) == 0 {
 		return err
@@ -111,7 +111,7 @@ func (s *source) raiseHorizon(ctx context.Context) error {
 // readAround reads the rows at the position and, if there is a bound, those after it.
 func (s *source) readAround(ctx context.Context, dirty bool) (ties, next page, err error) {
 	if s.cursor.Last != nil {
-		if ties, err = s.readTies(ctx, dirty); err == nil && ties.cut {
+		if ties, err = s.readTies(ctx, dirty); err == nil && ties.truncated {
 			return ties, next, s.tooLarge()
 		}
 	}

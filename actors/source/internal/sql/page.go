@@ -28,17 +28,17 @@ const (
 // page is the result of one query. It is read whole before anything is emitted, so that a
 // full channel keeps no transaction open.
 type page struct {
-	text []byte
-	rows []row
-	sent int  // how many rows the server sent
-	cut  bool // max.bytes ended it
+	text      []byte
+	rows      []row
+	sent      int  // how many rows the server sent
+	truncated bool // max.bytes ended it
 
-	cutKey  string // of the row that did not fit
-	keyType string
+	overflowKey string // of the row that did not fit
+	keyType     string
 }
 
 // full reports whether more rows may follow those of a query for limit.
-func (p *page) full(limit int) bool { return p.cut || p.sent >= limit }
+func (p *page) full(limit int) bool { return p.truncated || p.sent >= limit }
 
 type row struct {
 	end int    // of its body in text
@@ -69,7 +69,7 @@ func plainKey(key string) string {
 	}, norm.NFD.String(strings.TrimRight(key, " ")))
 }
 
-// dropLastKey removes the rows with the last key, for a result that was cut short: there
+// dropLastKey removes the rows with the last key, for a result that was truncated: there
 // may be more of them, which a query for greater keys would miss.
 func (p *page) dropLastKey() {
 	n := len(p.rows)
@@ -149,7 +149,7 @@ func (r pageReader) read(rows *sql.Rows) (p page, err error) {
 		}
 		p.text = r.format.appendRow(p.text, body, types)
 		if size += rowOverhead + len(key); size+len(p.text) > r.maxBytes {
-			p.cut, p.cutKey = true, key
+			p.truncated, p.overflowKey = true, key
 			break
 		}
 		p.rows = append(p.rows, row{len(p.text), key})

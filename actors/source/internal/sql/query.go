@@ -150,7 +150,7 @@ func sameColumn(a, b string) bool { return strings.EqualFold(bareName(a), bareNa
 // column. The numbers are indexes of its tokens.
 type clauses struct {
 	comparisons []int // the operators in "column > $@$"
-	limits      []int // the counts of the LIMITs that cut the rows so compared
+	limits      []int // the counts of the LIMITs that truncate the rows so compared
 	order       int   // where the outermost ORDER BY begins, or else tail
 	tail        int   // where the outermost LIMIT, FOR UPDATE or the like begins, or else the end
 	limited     bool  // the outermost query is among limits

@@ -110,7 +110,7 @@ func TestSQLKeepsKeysTogetherThatACollationMayEquate(t *testing.T) {
 		t.Errorf("the batch ends at row %d, want 1", got)
 	}
 	if p.dropLastKey(); len(p.rows) != 1 {
-		t.Errorf("a cut result keeps %v, want only b", p.rows)
+		t.Errorf("a truncated result keeps %v, want only b", p.rows)
 	}
 }
 

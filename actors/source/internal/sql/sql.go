@@ -236,7 +236,7 @@ func (s *source) poll(ctx context.Context, out api.Out) (more bool, err error) {
 	}
 	s.Report("database", nil)
 	q := s.query.custom
-	more = p.cut || p.full(s.limit) && (q == nil || !q.limited && !q.counted)
+	more = p.truncated || p.full(s.limit) && (q == nil || !q.limited && !q.counted)
 	if s.query.mode == whole && len(p.rows) > 0 {
 		if more {
 			err = fmt.Errorf("only the first %d rows of the result are read; raise max.rows or max.bytes, or use $@$", len(p.rows))
@@ -254,9 +254,9 @@ func (s *source) poll(ctx context.Context, out api.Out) (more bool, err error) {
 // resize sets the limit of the query after the one that returned p.
 func (s *source) resize(p *page) error {
 	switch {
-	case p.cut && len(p.rows) == 0:
+	case p.truncated && len(p.rows) == 0:
 		return s.tooLarge()
-	case p.cut:
+	case p.truncated:
 		s.limit = p.sent + 1 // the server need not send what will not fit
 	case p.full(s.limit) && len(p.rows) == 0: // one key fills the result
 		s.limit = int(min(2*int64(s.limit), math.MaxInt32))

@@ -53,7 +53,7 @@ func connect(t *testing.T, out api.Out) net.Conn {
 	return sender
 }
 
-func TestAStreamIsCutWhereItsSenderEndsMessages(t *testing.T) {
+func TestAStreamIsSplitWhereItsSenderEndsMessages(t *testing.T) {
 	const trace = "<11>failed\nTraceback:\n  File x\n\nKeyError"
 	long := "<13>" + strings.Repeat("x", 300_000)
 	for name, c := range map[string]struct{ writes, want []string }{

@@ -229,5 +229,5 @@ func (c *syslogConn) send(ctx context.Context) bool {
 		}
 	}
 	c.batch.slab = nil
-	return batching.HandOver(ctx, c.out, slab, c.compat, c.counters)
+	return batching.EmitOrDrop(ctx, c.out, slab, c.compat, c.counters)
 }

@@ -105,7 +105,7 @@ func testWithPeer(t *testing.T, name, variable string) {
 		{"taken names are left alone", takenNames},
 		{"undone bytes are not published", undoneBytes},
 		{"a recovery can be repeated", repeatedRecovery},
-		{"an old record cuts no newer events", oldRecords},
+		{"an old record truncates no newer events", oldRecords},
 		{"refused folders are told from an outage", refusedFolders},
 		{"a quota fails the first write", quota},
 		{"a deleted file is noticed", deletedFile},

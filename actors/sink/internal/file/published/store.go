@@ -140,7 +140,7 @@ func (t Table) sampleNames(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 	names := []string{first, last}
-	if w.cut {
+	if w.truncated {
 		oldest, err := t.oldest(ctx)
 		if err != nil {
 			return nil, err

@@ -29,8 +29,8 @@ type walk struct {
 	// onCopy, if set, gets what a killed rewrite of the table has left.
 	onCopy func(name string) error
 
-	listed int
-	cut    bool // enough has said yes
+	listed    int
+	truncated bool // enough has said yes
 }
 
 func (w *walk) all(ctx context.Context) error {
@@ -47,7 +47,7 @@ func (w *walk) descend(ctx context.Context, p *Pattern, dir string, folders []fo
 	if len(folders) > 0 && folders[0].varying == nil {
 		return w.descend(ctx, p, path.Join(dir, folders[0].literal), folders[1:])
 	}
-	if w.cut = w.cut || w.enough != nil && w.enough(w.listed); w.cut {
+	if w.truncated = w.truncated || w.enough != nil && w.enough(w.listed); w.truncated {
 		return nil
 	}
 	w.listed++

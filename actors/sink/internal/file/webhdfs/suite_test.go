@@ -37,7 +37,7 @@ func TestCrashSuite(t *testing.T) {
 		}
 	}
 	backendtest.Run(t, destination)
-	t.Run("an old record cuts no newer events", func(t *testing.T) {
+	t.Run("an old record truncates no newer events", func(t *testing.T) {
 		d := newDir()
 		b, err := d.Open(func() error { return nil })(file.Location{Dir: d.Dir, Replays: true})
 		if err != nil {

@@ -248,7 +248,7 @@ func bounds(c parquet.Summary) (lower, upper []byte) {
 	case c.Kind == datum.Float || c.Kind == datum.Double:
 		return signZero(c.Min, 0x80), signZero(c.Max, 0)
 	case c.Kind == datum.String:
-		lower, _ = cutString(c.Min)
+		lower, _ = truncateString(c.Min)
 		return lower, upperString(c.Max)
 	case c.Kind == datum.Bytes:
 		return c.Min[:min(len(c.Min), maxBoundLength)], upperBytes(c.Max)
@@ -268,8 +268,8 @@ func signZero(v []byte, sign byte) []byte {
 	return append(make([]byte, last, last+1), sign)
 }
 
-// cutString returns the first characters of s, or nil if they are not UTF-8.
-func cutString(s []byte) (prefix []byte, whole bool) {
+// truncateString returns the first characters of s, or nil if they are not UTF-8.
+func truncateString(s []byte) (prefix []byte, whole bool) {
 	end := 0
 	for range maxBoundLength {
 		_, size := utf8.DecodeRune(s[end:])
@@ -284,7 +284,7 @@ func cutString(s []byte) (prefix []byte, whole bool) {
 // upperString returns a short string that is not below s, nor below any that s was truncated from.
 func upperString(s []byte) []byte {
 	const firstSurrogate, afterSurrogates = 0xd800, 0xe000
-	prefix, whole := cutString(s)
+	prefix, whole := truncateString(s)
 	if whole {
 		return prefix
 	}

@@ -154,7 +154,7 @@ func TestARewriteIsCommittedAfterAnotherWritersAppend(t *testing.T) {
 	c.want(2, 0, 1, 2, 3, 4, 5, 6, 7)
 }
 
-func TestARewriteIsGivenUpWhenItsInputsChange(t *testing.T) {
+func TestARewriteIsAbandonedWhenItsInputsChange(t *testing.T) {
 	for name, disturb := range map[string]func(*compacted){
 		"deleted rows": func(c *compacted) { c.Delete(3) },
 		"a removed file": func(c *compacted) {

@@ -166,16 +166,16 @@ func TestPlaceholdersAreFilledFromTheEarlierRow(t *testing.T) {
 		if got, want := show(row.Layout, filled), "v="+c.value+" n=2 _source_ms=5 _source_position=6"; got != want || left {
 			t.Errorf("the filled row is %s (unchanged: %t), want %s", got, left, want)
 		}
-		doubt := func(_, _ Cell) (Choice, Origin) { return Ambiguous, nil }
-		if same := old.Layout.Fill(old.Data, old.Layout, old.Data, doubt); string(same.Row) != string(old.Data) {
-			t.Errorf("%s, in doubt against itself, has become %s", c.value, show(old.Layout, same.Row))
+		ambiguous := func(_, _ Cell) (Choice, Origin) { return Ambiguous, nil }
+		if same := old.Layout.Fill(old.Data, old.Layout, old.Data, ambiguous); string(same.Row) != string(old.Data) {
+			t.Errorf("%s, ambiguous against itself, has become %s", c.value, show(old.Layout, same.Row))
 		}
 		for _, pair := range [][2]Row{{old, null}, {null, old}} {
 			l := pair[0].Layout
-			doubted := l.Fill(pair[0].Data, pair[1].Layout, pair[1].Data, doubt)
-			s.must(new(parquet.Checker).Check(l.Parquet, doubted.Row))
-			if !doubted.Unchanged || !l.HasPlaceholder(doubted.Row) {
-				t.Errorf("a doubt between %s and null leaves %s, want a placeholder", c.value, show(l, doubted.Row))
+			unsure := l.Fill(pair[0].Data, pair[1].Layout, pair[1].Data, ambiguous)
+			s.must(new(parquet.Checker).Check(l.Parquet, unsure.Row))
+			if !unsure.Unchanged || !l.HasPlaceholder(unsure.Row) {
+				t.Errorf("an ambiguous choice between %s and null leaves %s, want a placeholder", c.value, show(l, unsure.Row))
 			}
 		}
 		for _, earlier := range []Row{row, null} {

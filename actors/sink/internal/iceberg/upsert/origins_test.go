@@ -68,7 +68,7 @@ func TestWhatACreationTakesFromTheOldKey(t *testing.T) {
 		"nothing over its own value":   {rule, value(), value(), rows.Keep, nil},
 		"nothing for another move":     {rule, placeholder(next), value(), rows.Keep, nil},
 		"nothing of the key's next":    {rule, placeholder(step), value(setAt(6)), rows.Keep, nil},
-		"nothing that is in doubt":     {rule, placeholder(step), placeholder(unknowable...), rows.Keep, nil},
+		"nothing that is ambiguous":    {rule, placeholder(step), placeholder(unknowable...), rows.Keep, nil},
 	})
 }
 
@@ -88,7 +88,7 @@ func TestWhatALateChangeCorrects(t *testing.T) {
 		"nothing that it lacks":      {own(50), value(setAt(10)), placeholder(), rows.Keep, nil},
 		"nothing as a former row":    {own(30), moved, value(), rows.Keep, nil},
 		"nothing after a deletion":   {own(50), placeholder(setAt(60)), value(), rows.Keep, nil},
-		"nothing in doubt":           {own(50), placeholder(unknowable...), value(), rows.Keep, nil},
+		"nothing ambiguous":          {own(50), placeholder(unknowable...), value(), rows.Keep, nil},
 		"nothing as a repeated move": {own(40), moved, placeholder(b), rows.Keep, nil},
 
 		"under the first key":            {of(keyA, 15), moved, value(), rows.Take, rows.Origin{b, a, setAt(15)}},

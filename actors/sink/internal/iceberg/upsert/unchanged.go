@@ -19,11 +19,11 @@ type filler struct {
 	// truncated are the rows of the table that this commit's truncations remove.
 	truncated datafile.Deletes
 	// wanted has the changes that take values from the rows of the table, by position.
-	wanted map[source]map[int64][]wish
+	wanted map[source]map[int64][]rowRequest
 }
 
-// wish is a change, and the order of the table's row that it wants.
-type wish struct {
+// rowRequest is a change, and the order of the table's row from which it takes values.
+type rowRequest struct {
 	ch    *change
 	order rows.Order
 }
@@ -36,7 +36,7 @@ type source struct {
 // fillUnchanged gives the rows with placeholders their earlier values. It adds a change for each
 // row of the table whose values this commit brings.
 func (v *View) fillUnchanged(ctx context.Context, reader persistence.TempMapReader, t *catalog.Table, c *Changes, lastMove *rows.Order, truncated datafile.Deletes) error {
-	f := filler{c, v, reader, truncated, map[source]map[int64][]wish{}}
+	f := filler{c, v, reader, truncated, map[source]map[int64][]rowRequest{}}
 	staying, err := f.wantReplacedRows()
 	if err == nil {
 		err = f.wantRemovedRows()
@@ -91,9 +91,9 @@ func (f *filler) want(ch *change, isOwn func(rows.Order) bool) (found bool, _ er
 		from.layout = ch.target.Layout
 	}
 	if f.wanted[from] == nil {
-		f.wanted[from] = map[int64][]wish{}
+		f.wanted[from] = map[int64][]rowRequest{}
 	}
-	f.wanted[from][e.position] = append(f.wanted[from][e.position], wish{ch, e.order})
+	f.wanted[from][e.position] = append(f.wanted[from][e.position], rowRequest{ch, e.order})
 	return true, nil
 }
 

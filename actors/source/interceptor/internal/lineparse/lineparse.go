@@ -1,7 +1,7 @@
 // Package lineparse is the parse interceptor: it makes a JSON object with typed fields of a line
 // of text.
 //
-// A format cuts a line into the texts of its fields, and a writer gives each text its type.
+// A format splits a line into the texts of its fields, and a writer gives each text its type.
 // Nothing is lost on the way: a line that does not match is kept whole, as is one with a value
 // that does not fit its declared type.
 package lineparse

@@ -32,7 +32,7 @@ type variable struct {
 	until []byte
 
 	// spaced is set if until could be part of the text before this one, so that only this one's
-	// type shows whether the line was cut in the right place.
+	// type shows whether the line was split in the right place.
 	spaced bool
 	// afterIdent is set for the user in Apache's "%l %u".
 	afterIdent bool

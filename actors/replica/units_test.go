@@ -14,9 +14,9 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// These tests run one part each, without a Member, raft's machine or a store.
+// These tests run one component each, without a Member, raft's machine or a store.
 
-// trimmedLog is a log that has given back all its entries, up to end.
+// trimmedLog is a log that has trimmed all its entries, up to end.
 type trimmedLog struct {
 	raftstate.Log
 	end persistence.EntryID
@@ -125,7 +125,7 @@ func TestAnUncleanMemberIsCleanOnceItHasAppliedWhatItWasWelcomedWith(t *testing.
 	}
 }
 
-func TestALeaderElectedByVotesWithADoubtReportsALossAndSkipsTheirOffsets(t *testing.T) {
+func TestALeaderElectedByUncleanVotersReportsALossAndSkipsTheirOffsets(t *testing.T) {
 	for ledIn, want := range map[uint64]record.Offset{0: 200, 2: 0} { // who led last has lost nothing
 		e := newEnv(t)
 		e.node.term = 3

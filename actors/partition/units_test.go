@@ -23,7 +23,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// These tests run each part alone. They are in this package to share its test binary.
+// These tests run each component alone. They are in this package to share its test binary.
 
 // fakeRaft is the leader of a group of several, and keeps what it is asked.
 type fakeRaft struct {
@@ -181,13 +181,13 @@ func TestAFollowerLeavesTheISRAfterTheLagTime(t *testing.T) {
 	}
 }
 
-// surveyed is a leader that knows its group to be so.
-type surveyed struct {
+// fixedGroup is a leader that always reports the same status of its group.
+type fixedGroup struct {
 	Ref
 	status Status
 }
 
-func (s surveyed) Survey(done func(Status, error)) { done(s.status, nil) }
+func (s fixedGroup) Survey(done func(Status, error)) { done(s.status, nil) }
 
 func TestALeaderVerifiesItsLogBeforeAReplicaMayDiscardOne(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -201,7 +201,7 @@ func TestALeaderVerifiesItsLogBeforeAReplicaMayDiscardOne(t *testing.T) {
 		verifies := false
 		status := Status{Leader: 1, Voters: []uint64{1, 2, 3}, Peers: []Peer{{Node: 2, InSync: true}, {Node: 3, InSync: c.thirdInSync}}}
 		peers := recovery.Peers{Readable: func() bool { return c.readable }, Env: &recovery.Env{
-			Replica: surveyed{status: status},
+			Replica: fixedGroup{status: status},
 			Send:    func(m *raftpb.Message) { answer = m },
 			WhileAlive: func(func()) bool {
 				verifies = true

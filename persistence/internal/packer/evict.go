@@ -17,38 +17,38 @@ import (
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
-// A drain must keep up with the producers, and mostly waits for fsyncs. More workers gain little,
+// An eviction must keep up with the producers, and mostly waits for fsyncs. More workers gain little,
 // and their writes delay the fsync of every acknowledgement.
-const drainWorkers = 12
+const evictWorkers = 12
 
-// Drainer empties the shared segments. It runs beside the packer's other work, because writers
-// are paced by its progress.
-type Drainer struct {
+// Evictor empties the shared segments by packing their batches into the segments of their logs.
+// It runs beside the packer's other work, because writers are paced by its progress.
+type Evictor struct {
 	packer *Packer
 	shared *sharedlog.Log
 	// written wakes it when there are segments again, and behind when writers are paced.
 	written, behind chan struct{}
 
-	one     sync.Mutex // drains at a time
-	drained uint32     // segments up to this one hold only damaged batches
+	one     sync.Mutex // held during an eviction
+	evicted uint32     // segments up to this one hold only damaged batches
 }
 
-func newDrainer(p *Packer) *Drainer {
-	return &Drainer{packer: p, shared: p.Dir.Shared, written: make(chan struct{}, 1), behind: make(chan struct{}, 1)}
+func newEvictor(p *Packer) *Evictor {
+	return &Evictor{packer: p, shared: p.Dir.Shared, written: make(chan struct{}, 1), behind: make(chan struct{}, 1)}
 }
 
 // Backlog is what waits in the shared segments.
-func (d *Drainer) Backlog() sharedlog.Backlog {
+func (d *Evictor) Backlog() sharedlog.Backlog {
 	return d.shared.Progress.Backlog(time.Now(), d.shared.Segments.Bytes(), d.packer.Space.Spare())
 }
 
 // Written says that a shared segment was written.
-func (d *Drainer) Written() { task.Notify(d.written) }
+func (d *Evictor) Written() { task.Notify(d.written) }
 
 // Hurry says that writers are paced.
-func (d *Drainer) Hurry() { task.Notify(d.behind) }
+func (d *Evictor) Hurry() { task.Notify(d.behind) }
 
-func (d *Drainer) run() {
+func (d *Evictor) run() {
 	for last := time.Now(); ; {
 		empty := d.shared.Segments.Last() == 0
 		if !d.wait(empty) {
@@ -58,13 +58,13 @@ func (d *Drainer) run() {
 			last = time.Now()
 		} else if d.Backlog().Due(time.Since(last)) {
 			last = time.Now()
-			d.packer.warn(d.Drain())
+			d.packer.warn(d.Evict())
 		}
 	}
 }
 
 // wait returns when it is time for another look, or false when the store stops.
-func (d *Drainer) wait(empty bool) bool {
+func (d *Evictor) wait(empty bool) bool {
 	wake, tick := d.behind, time.After(packTick)
 	if empty {
 		wake, tick = d.written, nil
@@ -78,9 +78,9 @@ func (d *Drainer) wait(empty bool) bool {
 	return true
 }
 
-// Drain moves the live batches out of the shared segments that there are now, as far as space allows.
+// Evict moves the live batches out of the shared segments that there are now, as far as space allows.
 // It then deletes those that nothing needs, whatever has failed.
-func (d *Drainer) Drain() (err error) {
+func (d *Evictor) Evict() (err error) {
 	d.one.Lock()
 	defer d.one.Unlock()
 	var segments []segment.Info
@@ -92,7 +92,7 @@ func (d *Drainer) Drain() (err error) {
 	if err != nil || len(segments) == 0 {
 		return err
 	}
-	newest, through := segments[len(segments)-1].ID, d.Backlog().Through(segments, d.drained)
+	newest, through := segments[len(segments)-1].ID, d.Backlog().Through(segments, d.evicted)
 	defer func() {
 		if err != nil { // trying the rest at once would fail too
 			through = newest
@@ -101,8 +101,8 @@ func (d *Drainer) Drain() (err error) {
 	}()
 	logs := slices.DeleteFunc(d.packer.Logs(), func(l *Log) bool { return l.shared.Load() < segments[0].ID })
 	needed := neededSegments{ids: map[uint32]bool{}}
-	failed := task.All(logs, drainWorkers, func(l *Log) error {
-		err := d.evict(l, through)
+	failed := task.All(logs, evictWorkers, func(l *Log) error {
+		err := d.evictLog(l, through)
 		if errors.Is(err, health.ErrClosed) {
 			needed.unknown()
 			return err
@@ -110,13 +110,13 @@ func (d *Drainer) Drain() (err error) {
 		return cmp.Or(err, needed.addOf(l))
 	})
 	if failed == nil {
-		d.drained = through
+		d.evicted = through
 	}
 	return cmp.Or(d.shared.Release(slices.DeleteFunc(segments, needed.has)), failed)
 }
 
-// evict packs l, and with that moves its batches out of the shared segments up to through.
-func (d *Drainer) evict(l *Log, through uint32) error {
+// evictLog packs l, and with that moves its batches out of the shared segments up to through.
+func (d *Evictor) evictLog(l *Log, through uint32) error {
 	if l.index.IsRaft() && !l.unshared.Load() {
 		d.packer.dequeue(l) // what is left or comes later schedules it again
 	}
@@ -132,7 +132,7 @@ func (d *Drainer) evict(l *Log, through uint32) error {
 }
 
 // end counts what is left of the segments up to newest. Those up to tried are pinned.
-func (d *Drainer) end(tried, newest uint32) {
+func (d *Evictor) end(tried, newest uint32) {
 	var left, pinned int64
 	for _, s := range d.shared.Segments.Segments() {
 		if s.ID <= tried {
@@ -144,7 +144,7 @@ func (d *Drainer) end(tried, newest uint32) {
 	d.shared.Progress.End(left, pinned)
 }
 
-// neededSegments collects the shared segments that a drain must keep. It is safe for concurrent use.
+// neededSegments collects the shared segments that an eviction must keep. It is safe for concurrent use.
 type neededSegments struct {
 	mu  sync.Mutex
 	ids map[uint32]bool

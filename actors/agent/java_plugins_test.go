@@ -35,7 +35,7 @@ func TestAJavaProcessorChoosesTheSinkAlsoAfterItsJVMHasEnded(t *testing.T) {
 	r := runAgent(t, rollingGroup+`sinks.l.type=null sinkgroups.g.sinks=l,k sinkgroups.g.processor.type=Plugins$Picker
 		sinkgroups.g.processor.pick=k sinkgroups.g.processor.faultFile=DIR/k.fault sinkgroups.g.processor.fault=exit`)
 	r.wantRolledOnce(750)
-	if p := r.part("sink/g"); p.Restarts != 1 || !strings.Contains(p.Stack, "Plugins.misbehave") {
+	if p := r.actorStatus("sink/g"); p.Restarts != 1 || !strings.Contains(p.Stack, "Plugins.misbehave") {
 		t.Errorf("the actor shows %+v", p)
 	}
 }

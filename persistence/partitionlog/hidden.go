@@ -8,9 +8,9 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// Cut is a range of committed offsets that counts as a gap. Raft cannot take entries back, so
+// HiddenRange is a range of committed offsets that counts as a gap. Raft cannot take entries back, so
 // their batches stay in the log until retention or compaction removes them.
-type Cut struct {
+type HiddenRange struct {
 	From, To record.Offset
 	// Epoch is no lower than the leader epoch of any of its batches.
 	Epoch int32
@@ -19,31 +19,31 @@ type Cut struct {
 	Open map[int64]record.Offset
 }
 
-// Cuts are those of one log, ascending and disjoint.
-type Cuts []Cut
+// HiddenRanges are those of one log, ascending and disjoint.
+type HiddenRanges []HiddenRange
 
-// Next returns the cut that holds an offset, or else the first one after it.
-func (cuts Cuts) Next(o record.Offset) (Cut, bool) {
-	for _, c := range cuts {
+// Next returns the range that holds an offset, or else the first one after it.
+func (hidden HiddenRanges) Next(o record.Offset) (HiddenRange, bool) {
+	for _, c := range hidden {
 		if o < c.To {
 			return c, true
 		}
 	}
-	return Cut{}, false
+	return HiddenRange{}, false
 }
 
-// Hide reports whether an offset is in a cut.
-func (cuts Cuts) Hide(o record.Offset) bool {
-	c, ok := cuts.Next(o)
+// Hide reports whether an offset is in a hidden range.
+func (hidden HiddenRanges) Hide(o record.Offset) bool {
+	c, ok := hidden.Next(o)
 	return ok && o >= c.From
 }
 
-// Abort adds the transactions that the cuts abort in [from, to) to those of State.Aborted.
-func (cuts Cuts) Abort(list []Aborted, from, to record.Offset) []Aborted {
-	if len(cuts) == 0 {
+// Abort adds the transactions that the ranges abort in [from, to) to those of State.Aborted.
+func (hidden HiddenRanges) Abort(list []Aborted, from, to record.Offset) []Aborted {
+	if len(hidden) == 0 {
 		return list
 	}
-	for _, c := range cuts {
+	for _, c := range hidden {
 		for producer, first := range c.Open {
 			listed := func(a Aborted) bool { return a.Producer == producer && a.First == first }
 			if from < c.From && first < to && !slices.ContainsFunc(list, listed) {
@@ -55,19 +55,19 @@ func (cuts Cuts) Abort(list []Aborted, from, to record.Offset) []Aborted {
 	return list
 }
 
-// Visible returns log without the entries of the cuts.
-func (cuts Cuts) Visible(log Reader) Reader {
-	if len(cuts) == 0 {
+// Visible returns log without the entries of the hidden ranges.
+func (hidden HiddenRanges) Visible(log Reader) Reader {
+	if len(hidden) == 0 {
 		return log
 	}
-	return visibleLog{log, cuts}
+	return visibleLog{log, hidden}
 }
 
 type visibleLog struct {
 	Reader
-	cuts Cuts
+	hidden HiddenRanges
 }
 
 func (l visibleLog) Entries(from record.Offset, fn func(persistence.Entry) bool) error {
-	return l.Reader.Entries(from, func(e persistence.Entry) bool { return l.cuts.Hide(e.Last) || fn(e) })
+	return l.Reader.Entries(from, func(e persistence.Entry) bool { return l.hidden.Hide(e.Last) || fn(e) })
 }

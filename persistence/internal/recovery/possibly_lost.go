@@ -17,11 +17,11 @@ import (
 // has stopped, a store that was not closed goes on and says what it may have
 // lost.
 
-// DoubtSkip is more than any log takes while the durability checkpoint is being written.
-const DoubtSkip = 1 << 24
+// GapAfterLoss is more than any log takes while the durability checkpoint is being written.
+const GapAfterLoss = 1 << 24
 
-// IntervalDoubt says what l may have lost behind end.
-func IntervalDoubt(l *index.Log, end record.Offset, w durability.Checkpoint) health.Doubt {
+// IntervalLoss says what l may have lost behind end.
+func IntervalLoss(l *index.Log, end record.Offset, w durability.Checkpoint) health.Doubt {
 	d := health.Doubt{Log: l.Name, First: end, Next: max(end, w.EndOf(l.GID))}
 	if d.First < d.Next {
 		d.What = fmt.Sprintf("acknowledged under flush policy %s but not fsynced when the machine stopped; records of the next 100 ms may be lost too", l.Policy())
@@ -31,12 +31,12 @@ func IntervalDoubt(l *index.Log, end record.Offset, w durability.Checkpoint) hea
 	return d
 }
 
-// SkipDoubtful lets interval logs go on behind every offset that may have been
+// SkipPossiblyLost lets interval logs go on behind every offset that may have been
 // acknowledged before the machine stopped: a cursor, a sequence or a sink may
 // know offsets that the log has lost, and would take new records for old.
 // It returns the ranges that may be lost. Replay must have run.
-func SkipDoubtful(logs []*index.Log, w durability.Checkpoint) (doubts []health.Doubt, err error) {
-	var settled []*index.Log
+func SkipPossiblyLost(logs []*index.Log, w durability.Checkpoint) (losses []health.Doubt, err error) {
+	var handled []*index.Log
 	for _, l := range logs {
 		if lost, err := lostUnsynced(l, w); err != nil {
 			return nil, err
@@ -44,9 +44,9 @@ func SkipDoubtful(logs []*index.Log, w durability.Checkpoint) (doubts []health.D
 			continue
 		}
 		if l.Placement != nil {
-			settled = append(settled, l)
+			handled = append(handled, l)
 		}
-		d := IntervalDoubt(l, l.Next(), w)
+		d := IntervalLoss(l, l.Next(), w)
 		several, err := l.Several()
 		if err != nil {
 			return nil, err
@@ -61,7 +61,7 @@ func SkipDoubtful(logs []*index.Log, w durability.Checkpoint) (doubts []health.D
 		if l.IsRaft() && l.LastEntry().Index == 0 && !w.Knows(l.GID) {
 			continue // a group that has not begun
 		}
-		doubts = append(doubts, d)
+		losses = append(losses, d)
 		to := BehindAll(l, w)
 		l.Dir.Log.Warn("the machine stopped before an interval fsync: acknowledged records may be lost",
 			"log", d.Log, "first", int64(d.First), "next", int64(d.Next), "what", d.What, "resumes_at", int64(to))
@@ -69,12 +69,12 @@ func SkipDoubtful(logs []*index.Log, w durability.Checkpoint) (doubts []health.D
 			return nil, err
 		}
 	}
-	return doubts, forgetUnsynced(settled)
+	return losses, forgetUnsynced(handled)
 }
 
 // BehindAll is an offset that was never handed out.
 func BehindAll(l *index.Log, w durability.Checkpoint) record.Offset {
-	return max(l.Next(), record.Offset(w.High)) + DoubtSkip
+	return max(l.Next(), record.Offset(w.High)) + GapAfterLoss
 }
 
 // Skip gives the offsets [from, to) up for good, and notes why.

@@ -15,35 +15,34 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// A raft log is cut when a leader has other entries than those at its end: from
-// some index on they have lost. They go in the transaction that adds the first
-// entry of their successors, so that a start finds either the ones or the
-// others. Readers of what lies below the cut do not notice; those of what has
-// lost may be told so.
+// A Raft log is truncated when its last entries conflict with a leader's. They are deleted in the
+// transaction that adds the leader's first entry, so that a start finds either the old suffix or
+// the new one. Readers below the truncation point do not notice; those of the deleted entries may
+// get ErrTruncated.
 
-// Cuts is what a log knows of that.
-type Cuts struct {
-	// number counts them, twice each: it is odd while Badger is being cut.
+// Truncations lets readers detect a truncation during their read, like a seqlock.
+type Truncations struct {
+	// number counts them, twice each: it is odd while Badger is being truncated.
 	number atomic.Uint64
 	resets atomic.Uint64 // how often the log was reset
 	mu     sync.Mutex    // held while it is odd
 }
 
 // HoldReaders has reads that fail wait for ReleaseReaders, and then look again.
-func (c *Cuts) HoldReaders() {
+func (c *Truncations) HoldReaders() {
 	c.mu.Lock()
 	c.number.Add(1)
 }
 
 // Count changes with each truncation, and is 0 before the first.
-func (c *Cuts) Count() uint64 { return c.number.Load() }
+func (c *Truncations) Count() uint64 { return c.number.Load() }
 
 // Resets counts the calls of StartAt.
-func (c *Cuts) Resets() uint64 { return c.resets.Load() }
+func (c *Truncations) Resets() uint64 { return c.resets.Load() }
 
-// since waits for a cut that is under way, and says whether there was one
+// since waits for a truncation that is under way, and says whether there was one
 // since the number was before.
-func (c *Cuts) since(before uint64) bool {
+func (c *Truncations) since(before uint64) bool {
 	if c.number.Load()%2 == 1 {
 		c.mu.Lock()
 		c.mu.Unlock() //nolint:staticcheck // it is over now
@@ -51,12 +50,11 @@ func (c *Cuts) since(before uint64) bool {
 	return c.number.Load() != before
 }
 
-// ErrCut answers a read of a batch that lost meanwhile: others have taken its
-// place.
-var ErrCut = errors.New("batch was truncated by a new leader")
+// ErrTruncated answers a read of a batch that a new leader has replaced meanwhile.
+var ErrTruncated = errors.New("batch was truncated by a new leader")
 
-// Truncation is a cut on its way: what has index, or began at base, goes, and so
-// does all behind it. After a reset these are of the entry before.
+// Truncation deletes the entry that has Index, or began at Base, and all that follow
+// it. After a reset these are of the entry before.
 type Truncation struct {
 	Log   *Log
 	Index uint64
@@ -126,14 +124,14 @@ func (c *Truncation) reach() error {
 // ReleaseReaders says that readers find the log whole again.
 func (l *Log) ReleaseReaders() {
 	l.lost.Store(nil)
-	l.Cuts.number.Add(1)
-	l.Cuts.mu.Unlock()
+	l.Truncations.number.Add(1)
+	l.Truncations.mu.Unlock()
 }
 
 // StartAt is where a log that was reset starts for its readers.
 func (l *Log) StartAt(start record.Offset) {
 	l.SetStart(max(l.Start(), start))
-	l.Cuts.resets.Add(1)
+	l.Truncations.resets.Add(1)
 }
 
 // loser is an index value that goes, with its first and last Raft index.
@@ -161,7 +159,7 @@ func wholeSuffix(losers []loser, n int) int {
 	return n
 }
 
-// survivors are the changes that keep the beginning of a run which the cut splits.
+// survivors are the changes that keep the beginning of a run which the truncation splits.
 func (c *Truncation) survivors() (sets []layout.KV, err error) {
 	l, from := c.Log, c.Base
 	err = l.KV.Scan(keys.Log(l.GID, keys.Batches), keys.Entry(l.GID, c.Base), func(k, v []byte) error {

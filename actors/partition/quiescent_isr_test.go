@@ -7,9 +7,9 @@ import (
 	"github.com/sluicehq/sluice/internal/testing/tier"
 )
 
-// A leader with nothing else to do falls quiet as soon as its last follower has
+// A leader with nothing else to do becomes quiescent as soon as its last follower has
 // caught up, at whichever tick that is.
-func TestAFollowerThatCatchesUpJustBeforeTheQuietIsInTheISR(t *testing.T) {
+func TestAFollowerThatCatchesUpJustBeforeQuiescenceIsInTheISR(t *testing.T) {
 	tier.Medium(t)
 	for ticks := range int64(2 * electionPeriod) {
 		s := &scenario{t: t}
