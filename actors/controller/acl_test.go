@@ -9,14 +9,16 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/internal/security/scram"
 )
 
 func readACL(topic string) ACL {
 	return ACL{kmsg.ACLResourceTypeTopic, topic, kmsg.ACLResourcePatternTypeLiteral, "User:alice", "*", kmsg.ACLOperationRead, kmsg.ACLPermissionTypeAllow}
 }
 
-func credential(salt string) map[string]Credential {
-	return map[string]Credential{"SCRAM-SHA-256": {Salt: []byte(salt), StoredKey: []byte{1}, ServerKey: []byte{2}, Iterations: 4096}}
+func credential(salt string) map[string]scram.Credential {
+	return map[string]scram.Credential{"SCRAM-SHA-256": {Salt: []byte(salt), StoredKey: []byte{1}, ServerKey: []byte{2}, Iterations: 4096}}
 }
 
 func TestACLsAndUsersSurviveTheLogAndASnapshot(t *testing.T) {

@@ -8,6 +8,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicehq/sluice/internal/security/scram"
 )
 
 // Limits on users.
@@ -22,19 +24,11 @@ const (
 	decoyEntry = "decoy"
 )
 
-// Credential is a SCRAM verifier (RFC 5802). The password cannot be read from it.
-type Credential struct {
-	Salt       []byte `json:"salt"`
-	StoredKey  []byte `json:"stored_key"`
-	ServerKey  []byte `json:"server_key"`
-	Iterations int32  `json:"iterations"`
-}
-
 // UserAlteration changes one user's credentials, all of them or none.
 type UserAlteration struct {
 	Name   string
-	Set    map[string]Credential // by mechanism: SCRAM-SHA-256, SCRAM-SHA-512
-	Delete []string              // mechanisms; each must exist
+	Set    map[string]scram.Credential // by mechanism: SCRAM-SHA-256, SCRAM-SHA-512
+	Delete []string                    // mechanisms; each must exist
 }
 
 // UserSet has the users' credentials by name, then by mechanism, each as JSON. Images share it until a user changes.
@@ -59,8 +53,8 @@ func (u UserSet) Any() bool {
 }
 
 // Credential returns a user's verifier for a mechanism.
-func (u UserSet) Credential(user, mechanism string) (Credential, bool) {
-	var c Credential
+func (u UserSet) Credential(user, mechanism string) (scram.Credential, bool) {
+	var c scram.Credential
 	text, ok := u[user][mechanism]
 	return c, ok && user != "" && json.Unmarshal([]byte(text), &c) == nil
 }

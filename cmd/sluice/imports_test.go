@@ -105,6 +105,7 @@ func TestLightPackagesReachNoHeavyOnes(t *testing.T) {
 		{"runtime/node", "runtime/internal/adminserver"},        // the core must not depend on its HTTP layer
 		{"runtime/config", "persistence"},                       // what only reads settings must not link the store
 		{"runtime/config", "persistence/internal/compactguard"}, // nor Badger, which comes only with this package
+		{"runtime/config", "actors/supervise"},                  // nor the actors
 	} {
 		from, refused := rule.from, rule.refused
 		if imports[from] == nil || imports[refused] == nil {

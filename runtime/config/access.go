@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -10,8 +9,8 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/sluicehq/sluice/runtime/internal/security/acl"
-	"github.com/sluicehq/sluice/runtime/internal/security/sasl"
+	"github.com/sluicehq/sluice/runtime/internal/security"
+	"github.com/sluicehq/sluice/topologies/configs"
 )
 
 // HTTPAccess says who may use the admin API over TCP. See docs/secure/admin-access.md.
@@ -91,7 +90,7 @@ func enableACLs(n *Node, v string) error {
 		return err
 	}
 	if n.Kafka.Configs["authorizer.class.name"] == "" {
-		n.Kafka.set("authorizer.class.name", acl.StandardAuthorizer)
+		n.Kafka.set("authorizer.class.name", configs.StandardAuthorizer)
 	}
 	return nil
 }
@@ -120,7 +119,7 @@ func saslMechanisms(n *Node, v string) error {
 	if v == "" {
 		return nil
 	}
-	names, err := sasl.ParseMechanisms(v)
+	names, err := security.ParseMechanisms(v)
 	if err != nil {
 		return err
 	}
@@ -129,32 +128,6 @@ func saslMechanisms(n *Node, v string) error {
 	}
 	n.Kafka.set(mechanismsKey, strings.Join(names, ","))
 	return nil
-}
-
-// InitialUser is a user for the file of the setting initial-users.
-type InitialUser struct {
-	Name, Password string
-	Mechanisms     []string // nil: SCRAM-SHA-256 and SCRAM-SHA-512
-	Iterations     int32    // 0: 4096
-	// SaltSeed, if set, decides the salts, so that each node of a cluster can write the same file.
-	SaltSeed string
-}
-
-// AddInitialUser appends a user's SCRAM verifiers, not its password, to the file at path.
-// It creates the file with mode 0600, and refuses a name that the file has.
-func AddInitialUser(path string, u InitialUser) error {
-	var kinds []sasl.SCRAM
-	for _, name := range u.Mechanisms {
-		if _, ok := sasl.FindSCRAM(name); !ok {
-			return fmt.Errorf("%q is not SCRAM-SHA-256 or SCRAM-SHA-512", name)
-		}
-	}
-	for _, kind := range sasl.SCRAMs {
-		if len(u.Mechanisms) == 0 || slices.Contains(u.Mechanisms, kind.Name) {
-			kinds = append(kinds, kind)
-		}
-	}
-	return sasl.AddInitialUser(path, u.Name, u.Password, kinds, cmp.Or(u.Iterations, sasl.MinIterations), u.SaltSeed)
 }
 
 func httpHosts(n *Node, v string) error {

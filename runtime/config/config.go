@@ -33,7 +33,7 @@ type Node struct {
 	Scrub          Scrub
 	Tier           Tier
 	HTTPHosts      []string // further host names under which the admin API answers
-	InitialUsers   string   // a file of SCRAM verifiers, see AddInitialUser
+	InitialUsers   string   // a file of SCRAM verifiers, see sluice user create --initial-users
 	HTTPAccess     HTTPAccess
 	Audit          Audit
 	// Disks are more directories for the segments of partitions, besides Dir.

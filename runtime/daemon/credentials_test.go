@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
+	scramclient "github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/internal/security/scram"
 )
 
 func TestAKafkaClientCannotGiveItselfARoleInTheAdminAPI(t *testing.T) {
@@ -19,13 +19,13 @@ func TestAKafkaClientCannotGiveItselfARoleInTheAdminAPI(t *testing.T) {
 	o.Config.Kafka.Configs = map[string]string{"sasl.enabled.mechanisms": "SCRAM-SHA-256", "super.users": "User:root"}
 	o.Config.HTTPAccess.Admins = []string{"User:ops", "User:next"}
 	for _, name := range []string{"ops", "mallory"} {
-		if err := config.AddInitialUser(o.Config.InitialUsers, config.InitialUser{Name: name, Password: "first"}); err != nil {
+		if err := scram.AddInitialUser(o.Config.InitialUsers, scram.InitialUser{Name: name, Password: "first"}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	addr := start(t, o).Status().Addresses["kafka"]
 	as := func(name string) *kadm.Client {
-		c := newKafkaClient(t, kgo.SeedBrokers(addr), kgo.SASL(scram.Auth{User: name, Pass: "first"}.AsSha256Mechanism()))
+		c := newKafkaClient(t, kgo.SeedBrokers(addr), kgo.SASL(scramclient.Auth{User: name, Pass: "first"}.AsSha256Mechanism()))
 		t.Cleanup(c.Close)
 		return kadm.NewClient(c)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/internal/security/scram"
 	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/daemon"
@@ -35,8 +36,8 @@ func groupsStart(t *testing.T, edit func(*daemon.Options)) groupsNode {
 	}
 	o.Config.HTTPAccess = config.HTTPAccess{Admins: []string{"User:ops"}, Readers: []string{"User:bob"}}
 	for _, name := range []string{"root", "ops", "bob"} {
-		user := config.InitialUser{Name: name, Password: "first", Mechanisms: []string{"SCRAM-SHA-256"}}
-		if err := config.AddInitialUser(o.Config.InitialUsers, user); err != nil {
+		user := scram.InitialUser{Name: name, Password: "first", Mechanisms: []string{"SCRAM-SHA-256"}}
+		if err := scram.AddInitialUser(o.Config.InitialUsers, user); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/daemon"
 	"github.com/sluicehq/sluice/runtime/internal/security/acl"
+	"github.com/sluicehq/sluice/topologies/configs"
 )
 
 // topicsCaller calls a daemon's API over loopback: with a user's password, or without any.
@@ -73,7 +74,7 @@ func topicsSecured(t *testing.T, acls bool) daemon.Options {
 			`user_root="pw" user_ann="pw" user_bob="pw" user_eve="pw";`,
 	}
 	if acls {
-		o.Config.Kafka.Configs["authorizer.class.name"] = acl.StandardAuthorizer
+		o.Config.Kafka.Configs["authorizer.class.name"] = configs.StandardAuthorizer
 	}
 	return o
 }
@@ -165,7 +166,7 @@ func TestTopicRoutesServeTheOwnerWithoutACLs(t *testing.T) {
 	tier.Slow(t)
 	o := options(t)
 	o.Config.HTTP, o.Config.Kafka.Listen = "127.0.0.1:0", "127.0.0.1:0"
-	o.Config.Kafka.Configs = map[string]string{"authorizer.class.name": acl.StandardAuthorizer, "log.retention.hours": "2"}
+	o.Config.Kafka.Configs = map[string]string{"authorizer.class.name": configs.StandardAuthorizer, "log.retention.hours": "2"}
 	owner := topicsCaller{t, start(t, o), ""}
 	if _, session := owner.call("session", ""); !strings.Contains(session, "Unix:") {
 		t.Skip("this system does not tell who owns a TCP connection")

@@ -11,10 +11,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
+	scramclient "github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/sluicehq/sluice/internal/security/scram"
 	"github.com/sluicehq/sluice/internal/testing/tier"
-	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/daemon"
 )
 
@@ -59,7 +59,7 @@ func TestSettingsThatDoNotMatchTheStoredUsersAndACLsAreWarnedOf(t *testing.T) {
 	usersFile := func(names ...string) string {
 		path := filepath.Join(t.TempDir(), "users")
 		for _, name := range names {
-			if err := config.AddInitialUser(path, config.InitialUser{Name: name, Password: path}); err != nil {
+			if err := scram.AddInitialUser(path, scram.InitialUser{Name: name, Password: path}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -69,7 +69,7 @@ func TestSettingsThatDoNotMatchTheStoredUsersAndACLsAreWarnedOf(t *testing.T) {
 
 	o.Config.InitialUsers = usersFile("admin")
 	health, log := startAndStop(t, o, func(d *daemon.Daemon) {
-		login := scram.Auth{User: "admin", Pass: o.Config.InitialUsers}.AsSha256Mechanism()
+		login := scramclient.Auth{User: "admin", Pass: o.Config.InitialUsers}.AsSha256Mechanism()
 		c := newKafkaClient(t, kgo.SeedBrokers(d.Status().Addresses["kafka"]), kgo.SASL(login))
 		defer c.Close()
 		acl := kadm.NewACLs().Allow("User:shop").AllowHosts().Topics("orders").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpRead)

@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/security/scram"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 	"github.com/sluicehq/sluice/runtime/internal/security/delegation"
-	"github.com/sluicehq/sluice/runtime/internal/security/sasl"
 )
 
 // DescribeUserScramCredentials (50), version 0: the mechanisms and iterations of the
@@ -44,7 +44,7 @@ func describedUser(image *controller.Image, name string, repeated bool) kmsg.Des
 		to.ErrorCode, to.ErrorMessage = kerr.DuplicateResource.Code, new("Cannot describe SCRAM credentials for the same user twice in a single request: "+shortened(name))
 		return to
 	}
-	for _, kind := range sasl.SCRAMs {
+	for _, kind := range scram.Mechanisms {
 		if c, ok := image.Users().Credential(name, kind.Name); ok {
 			to.CredentialInfos = append(to.CredentialInfos, kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo{Mechanism: kind.Code, Iterations: c.Iterations})
 		}
@@ -118,7 +118,7 @@ func alterUsers(ctx context.Context, metadata controller.Ref, q controller.Alter
 
 // storedMechanisms returns those for which the user has a credential.
 func storedMechanisms(image *controller.Image, user string) (names []string) {
-	for _, kind := range sasl.SCRAMs {
+	for _, kind := range scram.Mechanisms {
 		if _, ok := image.Users().Credential(user, kind.Name); ok {
 			names = append(names, kind.Name)
 		}
@@ -162,36 +162,36 @@ func userChanges(req *kmsg.AlterUserSCRAMCredentialsRequest) (names []string, ch
 	return names, changes
 }
 
-func upserted(u *kmsg.AlterUserSCRAMCredentialsRequestUpsertion) (map[string]controller.Credential, error) {
+func upserted(u *kmsg.AlterUserSCRAMCredentialsRequestUpsertion) (map[string]scram.Credential, error) {
 	kind, err := scramOf(u.Name, u.Mechanism)
 	switch {
 	case err != nil:
 		return nil, err
-	case u.Iterations < sasl.MinIterations:
+	case u.Iterations < scram.MinIterations:
 		return nil, unacceptable("Too few iterations")
-	case u.Iterations > sasl.MaxIterations:
+	case u.Iterations > scram.MaxIterations:
 		return nil, unacceptable("Too many iterations")
-	case len(u.Salt) == 0 || len(u.Salt) > sasl.MaxSaltBytes:
+	case len(u.Salt) == 0 || len(u.Salt) > scram.MaxSaltBytes:
 		return nil, unacceptable("The salt must have 1 to 1024 bytes")
 	case len(u.SaltedPassword) == 0:
 		return nil, unacceptable("The salted password must not be empty")
 	}
-	return map[string]controller.Credential{kind.Name: kind.Verifier(u.SaltedPassword, u.Salt, u.Iterations)}, nil
+	return map[string]scram.Credential{kind.Name: kind.Verifier(u.SaltedPassword, u.Salt, u.Iterations)}, nil
 }
 
-func scramOf(user string, code int8) (sasl.SCRAM, error) {
+func scramOf(user string, code int8) (scram.Mechanism, error) {
 	if user == "" {
-		return sasl.SCRAM{}, unacceptable("Username must not be empty")
+		return scram.Mechanism{}, unacceptable("Username must not be empty")
 	}
 	if !utf8.ValidString(user) { // it would reach the controller as another name
-		return sasl.SCRAM{}, unacceptable("Username must be UTF-8")
+		return scram.Mechanism{}, unacceptable("Username must be UTF-8")
 	}
-	for _, kind := range sasl.SCRAMs {
+	for _, kind := range scram.Mechanisms {
 		if kind.Code == code {
 			return kind, nil
 		}
 	}
-	return sasl.SCRAM{}, &controller.Refusal{Code: kerr.UnsupportedSaslMechanism, Why: "Unknown SCRAM mechanism"}
+	return scram.Mechanism{}, &controller.Refusal{Code: kerr.UnsupportedSaslMechanism, Why: "Unknown SCRAM mechanism"}
 }
 
 func unacceptable(why string) error {

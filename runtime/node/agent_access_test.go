@@ -16,12 +16,13 @@ import (
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/security/acl"
 	"github.com/sluicehq/sluice/runtime/node"
+	"github.com/sluicehq/sluice/topologies/configs"
 )
 
 // withACLs has nobody but the agents reach the topics: there is no user to log in as.
 func withACLs(c *config.Node) {
 	c.Kafka.Listen, c.Kafka.RebalanceDelay = "SASL_PLAINTEXT=127.0.0.1:0", 0
-	c.Kafka.Configs = map[string]string{"authorizer.class.name": acl.StandardAuthorizer, "sasl.enabled.mechanisms": "SCRAM-SHA-256"}
+	c.Kafka.Configs = map[string]string{"authorizer.class.name": configs.StandardAuthorizer, "sasl.enabled.mechanisms": "SCRAM-SHA-256"}
 }
 
 func agentACL(op acl.Operation, on acl.ResourceType, name string) []controller.ACL {

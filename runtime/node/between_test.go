@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/runtime/config"
-	"github.com/sluicehq/sluice/runtime/internal/security/acl"
 	"github.com/sluicehq/sluice/runtime/internal/security/certs/certstest"
+	"github.com/sluicehq/sluice/topologies/configs"
 )
 
 // handshakeOf connects two ends as NATS does, and returns what either has against the other.
@@ -45,7 +45,7 @@ func TestAListenersKeystoreAdmitsOnlyNodes(t *testing.T) {
 	c := config.Node{Cluster: config.Cluster{KeystoreOf: "CONTROLLER"}, Kafka: config.Kafka{Configs: ca.Configs()}}
 	given := c.Kafka.Configs
 	given["ssl.keystore.location"] = ca.Issue("node", func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} }).Keystore
-	given["authorizer.class.name"] = acl.StandardAuthorizer
+	given["authorizer.class.name"] = configs.StandardAuthorizer
 	if err := Check(c); err == nil || !strings.Contains(err.Error(), "User:CN=node") {
 		t.Errorf("a node that is no super user: %v", err)
 	}

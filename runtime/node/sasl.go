@@ -34,7 +34,7 @@ func initialUsers(c config.Node) ([]controller.UserAlteration, error) {
 	if c.InitialUsers == "" {
 		return nil, nil
 	}
-	users, err := sasl.ReadInitialUsers(c.InitialUsers)
+	users, err := sasl.InitialUsers(c.InitialUsers)
 	if err != nil {
 		return nil, fmt.Errorf("initial-users: %w", err)
 	}

@@ -73,7 +73,7 @@ var brokerSecurity = atStart(join(
 
 		{Name: "allow.everyone.if.no.acl.found", Type: Boolean, Default: "false", Doc: "Whether a resource without any ACL is open to everyone."},
 		{Name: "authorizer.class.name", Type: String, Doc: "Turns ACLs on. Only Kafka's own authorizers.", Form: builtIn(
-			"org.apache.kafka.metadata.authorizer.StandardAuthorizer", "kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer")},
+			StandardAuthorizer, "kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer")},
 		{Name: "super.users", Type: String, Doc: "Principals that ACLs do not restrict, with semicolons between them."},
 	},
 	noEffect("there are no Java security providers; TLS is Go's", Table{
@@ -138,6 +138,9 @@ func perListener(name string) bool {
 func perMechanism(name string) bool {
 	return strings.HasPrefix(name, "sasl.") || name == "connections.max.reauth.ms"
 }
+
+// StandardAuthorizer is the value of authorizer.class.name that turns ACLs on.
+const StandardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 
 var mechanisms = []string{"gssapi", "oauthbearer", "plain", "scram-sha-256", "scram-sha-512"}
 

@@ -3,6 +3,9 @@ package security
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -37,6 +40,27 @@ func (p Protocol) TLS() bool { return p == SSL || p == SASLSSL }
 
 // SASL reports whether clients log in with SASL.
 func (p Protocol) SASL() bool { return p == SASLPlaintext || p == SASLSSL }
+
+// Mechanisms are the SASL mechanisms that a listener can offer.
+var Mechanisms = []string{"GSSAPI", "OAUTHBEARER", "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"}
+
+// ParseMechanisms reads a list of mechanisms such as "PLAIN,SCRAM-SHA-512".
+func ParseMechanisms(list string) (names []string, err error) {
+	for name := range strings.SplitSeq(strings.ToUpper(list), ",") {
+		name = strings.TrimSpace(name)
+		if name == "" || slices.Contains(names, name) {
+			continue
+		}
+		if !slices.Contains(Mechanisms, name) {
+			return nil, fmt.Errorf("unknown SASL mechanism %q; there are %s", name, strings.Join(Mechanisms, ", "))
+		}
+		names = append(names, name)
+	}
+	if len(names) == 0 {
+		return nil, errors.New("want at least one SASL mechanism, such as SCRAM-SHA-512")
+	}
+	return names, nil
+}
 
 // Props are the broker configs as one listener sees them: listener.name.NAME.KEY
 // overrides KEY.

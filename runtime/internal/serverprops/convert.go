@@ -151,7 +151,7 @@ func (b *oldBroker) convert(voters string) (Converted, error) {
 	b.values["node.id"] = strconv.Itoa(b.id)
 	added := append([]flume.Property{{Key: "node.id", Value: b.values["node.id"]}}, kraftProperties(b.values, voters)...)
 	if strings.HasPrefix(b.values["authorizer.class.name"], "kafka.security.") {
-		added = append(added, flume.Property{Key: "authorizer.class.name", Value: "org.apache.kafka.metadata.authorizer.StandardAuthorizer"})
+		added = append(added, flume.Property{Key: "authorizer.class.name", Value: configs.StandardAuthorizer})
 	}
 	lines := strings.Split(strings.ReplaceAll(string(data), "\r\n", "\n"), "\n")
 	var dropped, replaced []string

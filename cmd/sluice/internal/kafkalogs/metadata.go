@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/internal/encoding/binread"
+	"github.com/sluicehq/sluice/internal/security/scram"
 )
 
 // The types of KRaft's records that are read.
@@ -39,7 +40,7 @@ type Metadata struct {
 	topics  map[string]string          // names by id
 	leaders map[string]map[int32]int32 // the last broker that led, or -1, by topic id and partition
 	configs map[string]map[string]string
-	users   map[string]map[string]controller.Credential
+	users   map[string]map[string]scram.Credential
 	quotas  map[string]map[string]float64 // by the entity as JSON
 	acls    map[string]controller.ACL     // by id
 }
@@ -47,7 +48,7 @@ type Metadata struct {
 func newMetadata() *Metadata {
 	return &Metadata{
 		topics: map[string]string{}, leaders: map[string]map[int32]int32{}, configs: map[string]map[string]string{},
-		users: map[string]map[string]controller.Credential{}, quotas: map[string]map[string]float64{}, acls: map[string]controller.ACL{},
+		users: map[string]map[string]scram.Credential{}, quotas: map[string]map[string]float64{}, acls: map[string]controller.ACL{},
 	}
 }
 
@@ -181,7 +182,7 @@ func (m *Metadata) apply(value []byte) bool {
 func (m *Metadata) applyAccess(kind uint64, f *fields) {
 	switch kind {
 	case userRecord:
-		set(m.users, f.text(), f.mechanism(), controller.Credential{Salt: f.bytes(), StoredKey: f.bytes(), ServerKey: f.bytes(), Iterations: f.int32()})
+		set(m.users, f.text(), f.mechanism(), scram.Credential{Salt: f.bytes(), StoredKey: f.bytes(), ServerKey: f.bytes(), Iterations: f.int32()})
 	case removeUserRecord:
 		user := f.text()
 		delete(m.users[user], f.mechanism())

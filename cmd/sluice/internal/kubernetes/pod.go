@@ -15,7 +15,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/securityinit"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/users"
-	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/internal/security/scram"
 )
 
 // Pod is what sets a node of a StatefulSet apart from the others.
@@ -98,7 +98,7 @@ func (p Pod) writeInitialUsers(path string) error {
 	}
 	for _, u := range list {
 		u.SaltSeed = string(ca)
-		if err := config.AddInitialUser(path, u); err != nil {
+		if err := scram.AddInitialUser(path, u); err != nil {
 			return err
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/durable"
-	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/internal/security/scram"
 )
 
 // The files of the directory, and of each node's below it.
@@ -60,7 +60,7 @@ func create(path string, l layout, days int) (*directory, error) {
 	}); err != nil {
 		return nil, err
 	}
-	if err := config.AddInitialUser(filepath.Join(path, usersFile), config.InitialUser{Name: l.Admin, Password: password}); err != nil {
+	if err := scram.AddInitialUser(filepath.Join(path, usersFile), scram.InitialUser{Name: l.Admin, Password: password}); err != nil {
 		return nil, err
 	}
 	d := &directory{path: path, layout: l}

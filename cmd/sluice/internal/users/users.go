@@ -19,8 +19,8 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/security/scram"
 	"github.com/sluicehq/sluice/internal/text/terminal"
-	"github.com/sluicehq/sluice/runtime/config"
 )
 
 // Kafka's bounds of a credential's PBKDF2 iterations. The minimum is the default.
@@ -76,11 +76,11 @@ func Create(cmd *cobra.Command, broker *kafkaclient.BrokerFlags, form, name stri
 
 // CreateInitial adds a user to a file for the setting initial-users.
 func CreateInitial(cmd *cobra.Command, path, form, name string, credentials []kadm.CredInfo, password Password) error {
-	u := config.InitialUser{Name: name, Password: password.text}
+	u := scram.InitialUser{Name: name, Password: password.text}
 	for _, c := range credentials {
 		u.Mechanisms, u.Iterations = append(u.Mechanisms, c.Mechanism.String()), c.Iterations
 	}
-	if err := config.AddInitialUser(path, u); err != nil {
+	if err := scram.AddInitialUser(path, u); err != nil {
 		return fmt.Errorf("--initial-users: %w", err)
 	}
 	return report(cmd, form, name, "added to "+path, credentials, password)
@@ -217,7 +217,7 @@ func refusal(what string, answer kadm.AlteredUserSCRAM, err error) error {
 }
 
 // ReadDir reads a directory with a password file for each user, as Kubernetes mounts a Secret.
-func ReadDir(dir string) (list []config.InitialUser, err error) {
+func ReadDir(dir string) (list []scram.InitialUser, err error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
@@ -233,7 +233,7 @@ func ReadDir(dir string) (list []config.InitialUser, err error) {
 		if err != nil {
 			return nil, fmt.Errorf("user %q in %s: %w", e.Name(), dir, err)
 		}
-		list = append(list, config.InitialUser{Name: e.Name(), Password: password})
+		list = append(list, scram.InitialUser{Name: e.Name(), Password: password})
 	}
 	return list, nil
 }
@@ -244,7 +244,7 @@ func Apply(cmd *cobra.Command, broker *kafkaclient.BrokerFlags, dir string, rese
 	if err != nil {
 		return err
 	}
-	if at := slices.IndexFunc(list, func(u config.InitialUser) bool { return slices.Contains(reserved, u.Name) }); at >= 0 {
+	if at := slices.IndexFunc(list, func(u scram.InitialUser) bool { return slices.Contains(reserved, u.Name) }); at >= 0 {
 		return fmt.Errorf("user %q in %s: that name is reserved; choose another", list[at].Name, dir)
 	}
 	credentials := []kadm.CredInfo{{Mechanism: kadm.ScramSha256, Iterations: MinIterations}, {Mechanism: kadm.ScramSha512, Iterations: MinIterations}}

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/internal/release"
+	"github.com/sluicehq/sluice/internal/security/scram"
 	"github.com/sluicehq/sluice/internal/text/servertext"
 	"github.com/sluicehq/sluice/internal/topic/scaling"
 )
@@ -121,7 +122,7 @@ func AccessItems(acls []controller.ACL, quotas []controller.Quota) Items {
 func SecretItems(image *controller.Image) Items {
 	items := Items{}
 	for _, user := range image.Users().Names() {
-		credentials := map[string]controller.Credential{}
+		credentials := map[string]scram.Credential{}
 		for _, mechanism := range Mechanisms {
 			if c, ok := image.Users().Credential(user, mechanism); ok {
 				credentials[mechanism] = c

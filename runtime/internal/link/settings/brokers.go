@@ -80,8 +80,6 @@ func baseName(name string) string {
 	return base
 }
 
-const standardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
-
 var assignorNames = strings.NewReplacer(
 	"org.apache.kafka.coordinator.group.assignor.UniformAssignor", "uniform",
 	"org.apache.kafka.coordinator.group.assignor.RangeAssignor", "range",
@@ -94,7 +92,7 @@ func canonical(c *configs.Config, v value) value {
 	case c.Sensitive:
 		v.text, v.hidden = "", v.isSet()
 	case c.Name == authorizer && v.text != "" && c.Check(v.text) == nil:
-		v.text = standardAuthorizer
+		v.text = configs.StandardAuthorizer
 	case c.Type == configs.Class && c.Check(v.text) == nil: // its behaviour is built in
 		v.text = c.Default
 	case c.Type == configs.Boolean, c.Name == "ssl.client.auth", c.Name == "group.consumer.migration.policy":

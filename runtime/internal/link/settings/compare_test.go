@@ -64,7 +64,7 @@ func TestDefaultClustersDifferOnlyInHowTopicsAreCreated(t *testing.T) {
 }
 
 func TestADifferenceHasBothValuesAndTheNextStep(t *testing.T) {
-	const acls, sasl = authorizer + "=" + standardAuthorizer, "listeners=SASL_SSL://:1&"
+	const acls, sasl = authorizer + "=" + configs.StandardAuthorizer, "listeners=SASL_SSL://:1&"
 	kafka := kafkaDefaults(t)
 	kafka["auto.create.topics.enable"], kafka["num.partitions"] = "false", "4"
 	for _, c := range []struct {

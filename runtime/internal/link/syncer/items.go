@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/cluster/inventory"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
+	"github.com/sluicehq/sluice/internal/security/scram"
 	"github.com/sluicehq/sluice/runtime/internal/link/cluster"
 	"github.com/sluicehq/sluice/runtime/internal/link/finding"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
@@ -24,7 +25,6 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/link/moved"
 	"github.com/sluicehq/sluice/runtime/internal/link/session"
 	"github.com/sluicehq/sluice/runtime/internal/link/settings"
-	"github.com/sluicehq/sluice/runtime/internal/security/sasl"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
 
@@ -254,7 +254,7 @@ func (c itemChange) apply(ctx context.Context, control controller.Ref) error {
 		}
 		return controller.FirstError(control.AlterQuotas(ctx, []controller.QuotaAlteration{q}, false))
 	case linkapi.User:
-		set, removed, err := decodeChange[controller.Credential](c)
+		set, removed, err := decodeChange[scram.Credential](c)
 		if err = cmp.Or(err, checkCredentials(set)); err != nil {
 			return err
 		}
@@ -297,12 +297,12 @@ func decodeChange[V any](c itemChange) (set map[string]V, removed []string, err 
 	return maps.Collect(maps.All(fields)), removed, err
 }
 
-func checkCredentials(set map[string]controller.Credential) error {
+func checkCredentials(set map[string]scram.Credential) error {
 	for mechanism, c := range set {
 		keyBytes := 32 * (1 + slices.Index(linkmeta.Mechanisms, mechanism))
-		if keyBytes == 0 || len(c.StoredKey) != keyBytes || len(c.ServerKey) != keyBytes || len(c.Salt) == 0 || len(c.Salt) > sasl.MaxSaltBytes ||
-			c.Iterations < sasl.MinIterations || c.Iterations > sasl.MaxIterations {
-			return fmt.Errorf("its credential for %.20q is malformed, or has not %d to %d iterations; create the user with sluice user create", mechanism, sasl.MinIterations, sasl.MaxIterations)
+		if keyBytes == 0 || len(c.StoredKey) != keyBytes || len(c.ServerKey) != keyBytes || len(c.Salt) == 0 || len(c.Salt) > scram.MaxSaltBytes ||
+			c.Iterations < scram.MinIterations || c.Iterations > scram.MaxIterations {
+			return fmt.Errorf("its credential for %.20q is malformed, or has not %d to %d iterations; create the user with sluice user create", mechanism, scram.MinIterations, scram.MaxIterations)
 		}
 	}
 	return nil

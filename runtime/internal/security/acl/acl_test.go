@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/runtime/internal/security"
+	"github.com/sluicehq/sluice/topologies/configs"
 )
 
 // topicRule reads "allow User:a read orders *"; a name that ends in ... is a prefix.
@@ -144,7 +145,7 @@ func TestACheckDoesNotAllocate(t *testing.T) {
 }
 
 func TestParseConfig(t *testing.T) {
-	c, err := ParseConfig(map[string]string{"authorizer.class.name": StandardAuthorizer, "super.users": "User:a; User:CN=b,O=c;", "allow.everyone.if.no.acl.found": "TRUE"})
+	c, err := ParseConfig(map[string]string{"authorizer.class.name": configs.StandardAuthorizer, "super.users": "User:a; User:CN=b,O=c;", "allow.everyone.if.no.acl.found": "TRUE"})
 	if err != nil || !c.Enabled || !c.AllowIfNoACL || len(c.SuperUsers) != 2 || !c.SuperUsers["User:CN=b,O=c"] {
 		t.Errorf("%+v, %v", c, err)
 	}

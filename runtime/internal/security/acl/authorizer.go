@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/runtime/internal/security"
+	"github.com/sluicehq/sluice/topologies/configs"
 )
 
 // Reason is why a request is allowed or denied.
@@ -152,20 +153,17 @@ type Config struct {
 	AllowIfNoACL bool // allow.everyone.if.no.acl.found
 }
 
-// StandardAuthorizer is the value of authorizer.class.name that turns ACLs on.
-const StandardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
-
 // ParseConfig reads authorizer.class.name, super.users and allow.everyone.if.no.acl.found.
-func ParseConfig(configs map[string]string) (Config, error) {
+func ParseConfig(given map[string]string) (Config, error) {
 	c := Config{SuperUsers: map[security.Principal]bool{}}
-	switch class := strings.TrimSpace(configs["authorizer.class.name"]); class {
+	switch class := strings.TrimSpace(given["authorizer.class.name"]); class {
 	case "":
-	case StandardAuthorizer, "kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer":
+	case configs.StandardAuthorizer, "kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer":
 		c.Enabled = true
 	default:
-		return c, fmt.Errorf("authorizer.class.name: sluice cannot run the Java class %q; use %s and import its rules as ACLs", class, StandardAuthorizer)
+		return c, fmt.Errorf("authorizer.class.name: sluice cannot run the Java class %q; use %s and import its rules as ACLs", class, configs.StandardAuthorizer)
 	}
-	for name := range strings.SplitSeq(configs["super.users"], ";") {
+	for name := range strings.SplitSeq(given["super.users"], ";") {
 		switch name = strings.TrimSpace(name); {
 		case name == "":
 		case !strings.Contains(name, ":"):
@@ -174,7 +172,7 @@ func ParseConfig(configs map[string]string) (Config, error) {
 			c.SuperUsers[security.Principal(name)] = true
 		}
 	}
-	switch text := strings.TrimSpace(configs["allow.everyone.if.no.acl.found"]); strings.ToLower(text) {
+	switch text := strings.TrimSpace(given["allow.everyone.if.no.acl.found"]); strings.ToLower(text) {
 	case "", "false":
 	case "true":
 		c.AllowIfNoACL = true

@@ -1,10 +1,8 @@
 package sasl
 
 import (
-	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -13,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/java/jaas"
+	"github.com/sluicehq/sluice/internal/security/scram"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 	"github.com/sluicehq/sluice/runtime/internal/security/delegation"
 )
@@ -27,7 +26,7 @@ type builder struct {
 	tokens bool
 }
 
-// builders are the mechanisms that a listener can offer, by name.
+// builders has an entry for each of security.Mechanisms.
 var builders = map[string]builder{
 	Plain:           {module: "PlainLoginModule", build: newPlain},
 	"SCRAM-SHA-256": {module: "ScramLoginModule", build: newSCRAM},
@@ -81,7 +80,7 @@ type Listener struct {
 // NeedsStoredUsers reports whether only users in the cluster's metadata can log in.
 func (l *Listener) NeedsStoredUsers() bool {
 	for _, offer := range l.Offers {
-		_, isSCRAM := FindSCRAM(offer.Name())
+		_, isSCRAM := scram.Find(offer.Name())
 		if p, isPlain := offer.Mechanism.(*plain); !isSCRAM && (!isPlain || len(p.static) > 0) {
 			return false
 		}
@@ -127,7 +126,7 @@ func (n Node) Listener(p security.Props) (*Listener, error) {
 	if !given {
 		list = "GSSAPI" // Kafka's default
 	}
-	names, err := ParseMechanisms(list)
+	names, err := security.ParseMechanisms(list)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", key, err)
 	}
@@ -144,22 +143,6 @@ func (n Node) Listener(p security.Props) (*Listener, error) {
 		l.Offers = append(l.Offers, offer)
 	}
 	return l, nil
-}
-
-// ParseMechanisms reads a list of mechanisms such as "PLAIN,SCRAM-SHA-512".
-func ParseMechanisms(list string) (names []string, err error) {
-	for name := range strings.SplitSeq(strings.ToUpper(list), ",") {
-		name = strings.TrimSpace(name)
-		if _, ok := builders[name]; !ok && name != "" {
-			return nil, fmt.Errorf("unknown SASL mechanism %q; there are %s", name, strings.Join(slices.Sorted(maps.Keys(builders)), ", "))
-		} else if ok && !slices.Contains(names, name) {
-			names = append(names, name)
-		}
-	}
-	if len(names) == 0 {
-		return nil, errors.New("want at least one SASL mechanism, such as SCRAM-SHA-512")
-	}
-	return names, nil
 }
 
 func (n Node) offer(p security.Props, name string) (Offer, error) {

@@ -2,12 +2,14 @@ package sasl
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
-	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/security/scram"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 )
 
@@ -66,7 +68,9 @@ func TestAMechanismsOwnJAASEntryComesFirst(t *testing.T) {
 
 func TestInitialUsersAreWrittenAsVerifiersAndReadBack(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "users")
-	add := func(name string) error { return AddInitialUser(path, name, "hunter2", SCRAMs[:1], MinIterations, "") }
+	add := func(name string) error {
+		return scram.AddInitialUser(path, scram.InitialUser{Name: name, Password: "hunter2", Mechanisms: []string{"SCRAM-SHA-256"}})
+	}
 	for _, name := range []string{"admin", "CN=a b"} {
 		if err := add(name); err != nil {
 			t.Fatal(err)
@@ -81,8 +85,8 @@ func TestInitialUsersAreWrittenAsVerifiersAndReadBack(t *testing.T) {
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 || strings.Contains(string(text), "hunter2") {
 		t.Errorf("the file: %v, %v\n%s", info, err, text)
 	}
-	users, err := ReadInitialUsers(path)
-	if err != nil || len(users) != 2 || users[1].Name != "CN=a b" || !(candidate{kind: SCRAMs[0], verifier: users[1].Set[SCRAMs[0].Name], known: true}).matches("hunter2") {
+	users, err := InitialUsers(path)
+	if err != nil || len(users) != 2 || users[1].Name != "CN=a b" || !(candidate{kind: scram.Mechanisms[0], verifier: users[1].Set[scram.Mechanisms[0].Name], known: true}).matches("hunter2") {
 		t.Fatalf("read back: %v, %v", users, err)
 	}
 	line := strings.Split(string(text), "\n")[1]
@@ -92,7 +96,7 @@ func TestInitialUsersAreWrittenAsVerifiersAndReadBack(t *testing.T) {
 		strings.Replace(line, "$4096:", "$1:", 1):  "iterations",
 		strings.Replace(line, "-256$", "-512$", 1): "want NAME",
 	} {
-		if _, err := parseInitial("users", bad); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
+		if _, err := scram.ParseInitialUsers("users", bad); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%q: %v, want %q", bad, err, want)
 		}
 	}
@@ -102,9 +106,9 @@ func FuzzInitialUsers(f *testing.F) {
 	key := strings.Repeat("A", 43) + "="
 	f.Add("# comment\r\na b SCRAM-SHA-256$4096:c2FsdA==$" + key + ":" + key + "\r\n")
 	f.Fuzz(func(t *testing.T, text string) {
-		users, _ := parseInitial("users", text)
+		users, _ := scram.ParseInitialUsers("users", text)
 		for _, u := range users {
-			for name, c := range u.Set {
+			for name, c := range u.Credentials {
 				if !usable(name, c) || u.Name == "" {
 					t.Fatalf("read %q with %s %+v", u.Name, name, c)
 				}
@@ -113,7 +117,14 @@ func FuzzInitialUsers(f *testing.F) {
 	})
 }
 
-func usable(mechanism string, c controller.Credential) bool {
-	kind, ok := FindSCRAM(mechanism)
-	return ok && len(c.Salt) > 0 && len(c.StoredKey) == kind.Size && len(c.ServerKey) == kind.Size && c.Iterations >= MinIterations && c.Iterations <= MaxIterations
+func usable(mechanism string, c scram.Credential) bool {
+	kind, ok := scram.Find(mechanism)
+	return ok && len(c.Salt) > 0 && len(c.StoredKey) == kind.Size && len(c.ServerKey) == kind.Size && c.Iterations >= scram.MinIterations && c.Iterations <= scram.MaxIterations
+}
+
+// A listener that offered a mechanism without a builder would panic at its start.
+func TestEveryMechanismThatSettingsAcceptHasABuilder(t *testing.T) {
+	if got := slices.Sorted(maps.Keys(builders)); !slices.Equal(got, security.Mechanisms) {
+		t.Errorf("there are builders for %v, want %v", got, security.Mechanisms)
+	}
 }

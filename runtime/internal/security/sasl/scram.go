@@ -9,37 +9,37 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/security/scram"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 )
 
 var errReplayed = errors.New("replayed SCRAM message: its nonce is not that of this login")
 
-type scram struct {
-	SCRAM
+type scramMechanism struct {
+	scram.Mechanism
 	users  *Users
 	tokens *tokenLogins // nil refuses them
 }
 
 func newSCRAM(s setup) (Mechanism, error) {
-	kind, _ := FindSCRAM(s.name) // the table has no other name for this builder
-	m := scram{SCRAM: kind, users: s.users}
+	kind, _ := scram.Find(s.name) // the table has no other name for this builder
+	m := scramMechanism{Mechanism: kind, users: s.users}
 	if s.tokens.Enabled() {
 		m.tokens = &tokenLogins{kind: kind, tokens: s.tokens, hashes: s.users.hashes}
 	}
 	return m, nil
 }
 
-func (m scram) Name() string    { return m.SCRAM.Name }
-func (m scram) Start() Exchange { return &scramExchange{scram: m} }
+func (m scramMechanism) Name() string    { return m.Mechanism.Name }
+func (m scramMechanism) Start() Exchange { return &scramExchange{scramMechanism: m} }
 
 // scramExchange runs to the end for an unknown user too, with a decoy for a verifier.
 type scramExchange struct {
-	scram
+	scramMechanism
 	first       clientFirst
 	nonce       string // the client's, then the server's
 	serverFirst string // "" until it is sent
-	verifier    controller.Credential
+	verifier    scram.Credential
 	known       bool
 	password    *Password // once it is proven
 	owner       Identity  // of a delegation token, once that is found
@@ -75,7 +75,7 @@ func (e *scramExchange) challenge(message string) (reply []byte, err error) {
 	if e.first.token {
 		e.verifier, err = e.tokens.challenge(e.first.user)
 	} else {
-		e.verifier, e.known, err = e.users.verifier(e.SCRAM, e.first.user)
+		e.verifier, e.known, err = e.users.verifier(e.Mechanism, e.first.user)
 	}
 	if err != nil {
 		return nil, err
@@ -98,10 +98,10 @@ func (e *scramExchange) verify(ctx context.Context, message string) ([]byte, err
 		return nil, errMalformedFinal
 	}
 	signed := e.first.bare + "," + e.serverFirst + "," + final.withoutProof
-	proves := func(verifier controller.Credential) bool {
-		clientKey := e.mac(verifier.StoredKey, signed)
+	proves := func(verifier scram.Credential) bool {
+		clientKey := e.MAC(verifier.StoredKey, signed)
 		subtle.XORBytes(clientKey, clientKey, final.proof)
-		return subtle.ConstantTimeCompare(e.sum(clientKey), verifier.StoredKey) == 1
+		return subtle.ConstantTimeCompare(e.Sum(clientKey), verifier.StoredKey) == 1
 	}
 	if e.first.token {
 		e.verifier, e.owner, err = e.tokens.login(ctx, e.first.user, proves)
@@ -111,7 +111,7 @@ func (e *scramExchange) verify(ctx context.Context, message string) ([]byte, err
 	if err != nil {
 		return nil, err
 	}
-	return []byte("v=" + base64.StdEncoding.EncodeToString(e.mac(e.verifier.ServerKey, signed))), nil
+	return []byte("v=" + base64.StdEncoding.EncodeToString(e.MAC(e.verifier.ServerKey, signed))), nil
 }
 
 func (e *scramExchange) checkUser(proven bool) error {
@@ -122,9 +122,9 @@ func (e *scramExchange) checkUser(proven bool) error {
 		return errWrongPassword
 	}
 	image := e.users.image()
-	if now, _, err := e.users.verifierIn(image, e.SCRAM, e.first.user); err != nil || subtle.ConstantTimeCompare(now.StoredKey, e.verifier.StoredKey) != 1 {
+	if now, _, err := e.users.verifierIn(image, e.Mechanism, e.first.user); err != nil || subtle.ConstantTimeCompare(now.StoredKey, e.verifier.StoredKey) != 1 {
 		return errors.New("the credential was changed or deleted during the login")
 	}
-	e.password = e.users.passwordIn(image, e.SCRAM, e.first.user)
+	e.password = e.users.passwordIn(image, e.Mechanism, e.first.user)
 	return nil
 }

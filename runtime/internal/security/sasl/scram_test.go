@@ -2,6 +2,7 @@ package sasl
 
 import (
 	"crypto/pbkdf2"
+	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/base64"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/security/scram"
 )
 
 // The example of RFC 7677, section 3.
@@ -21,12 +23,12 @@ const (
 )
 
 func TestSCRAMLogins(t *testing.T) {
-	kind, store := SCRAMs[0], startUserStore(t)
+	kind, store := scram.Mechanisms[0], startUserStore(t)
 	salt, _ := base64.StdEncoding.DecodeString(rfcSalt)
 	const unprepared = "I\u00adX" // SASLprep would make it "IX"
 	store.setPassword("user", "pencil", string(salt), kind)
 	store.setPassword("é,=", unprepared, string(salt), kind)
-	m := scram{SCRAM: kind, users: NewUsers(store.Image)}
+	m := scramMechanism{Mechanism: kind, users: NewUsers(store.Image)}
 	start := func(first string) (*scramExchange, error) {
 		e := m.Start().(*scramExchange)
 		_, done, err := e.Step(t.Context(), []byte(first))
@@ -36,10 +38,10 @@ func TestSCRAMLogins(t *testing.T) {
 		return e, err
 	}
 	finish := func(e *scramExchange, password, withoutProof string) error {
-		salted, _ := pbkdf2.Key(kind.hash, password, salt, MinIterations, kind.Size)
-		proof := kind.mac(salted, "Client Key")
+		salted, _ := pbkdf2.Key(sha256.New, password, salt, scram.MinIterations, kind.Size)
+		proof := kind.MAC(salted, "Client Key")
 		withoutProof = strings.ReplaceAll(withoutProof, "NONCE", e.nonce)
-		subtle.XORBytes(proof, proof, kind.mac(kind.sum(proof), e.first.bare+","+e.serverFirst+","+withoutProof))
+		subtle.XORBytes(proof, proof, kind.MAC(kind.Sum(proof), e.first.bare+","+e.serverFirst+","+withoutProof))
 		_, done, err := e.Step(t.Context(), []byte(withoutProof+",p="+base64.StdEncoding.EncodeToString(proof)))
 		if done != (err == nil) {
 			t.Errorf("done is %v with %v", done, err)
@@ -98,7 +100,7 @@ func TestSCRAMLogins(t *testing.T) {
 func FuzzSCRAM(f *testing.F) {
 	f.Add(rfcFirst, rfcFinal)
 	f.Add("y,a=a=2Cb,n=a=2Cb,r=x,tokenauth=false", "c=biws,r=NONCE,x=y,p="+strings.Repeat("A", 43)+"=")
-	m := scram{SCRAM: SCRAMs[0], users: NewUsers(func() *controller.Image { return &controller.Image{} })}
+	m := scramMechanism{Mechanism: scram.Mechanisms[0], users: NewUsers(func() *controller.Image { return &controller.Image{} })}
 	f.Fuzz(func(t *testing.T, first, final string) {
 		e := m.Start().(*scramExchange)
 		reply, done, err := e.Step(t.Context(), []byte(first))

@@ -6,11 +6,14 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"errors"
+	"maps"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/security/scram"
 )
 
 // Why a login failed. A client must not be told which of them it was.
@@ -80,12 +83,12 @@ func (u *Users) check(ctx context.Context, name, password string, static ...stat
 	}
 	var candidates []candidate
 	image := u.image()
-	for _, kind := range SCRAMs {
+	for _, kind := range scram.Mechanisms {
 		verifier, known, err := u.verifierIn(image, kind, name)
 		if err != nil {
 			return nil, err
 		}
-		c := candidate{kind, verifier, known, string(mac(sha256.New, u.key, string(verifier.StoredKey)+string(digest[:])))}
+		c := candidate{kind, verifier, known, string(scram.SHA256.MAC(u.key, string(verifier.StoredKey)+string(digest[:])))}
 		if u.remembers(c) && known {
 			return u.passwordIn(image, kind, name), nil
 		} else if known {
@@ -93,7 +96,7 @@ func (u *Users) check(ctx context.Context, name, password string, static ...stat
 		}
 		candidates = append(candidates, c)
 	}
-	var matched SCRAM
+	var matched scram.Mechanism
 	err := u.hashes.run(ctx, func() error {
 		for _, c := range candidates {
 			if u.remembers(c) || c.matches(password) { // another connection may have hashed it meanwhile
@@ -112,14 +115,14 @@ func (u *Users) check(ctx context.Context, name, password string, static ...stat
 
 // candidate is a verifier that a password is tried against.
 type candidate struct {
-	kind     SCRAM
-	verifier controller.Credential
+	kind     scram.Mechanism
+	verifier scram.Credential
 	known    bool   // else it is a decoy
 	memo     string // its key in Users.remembered
 }
 
 func (c candidate) matches(password string) bool {
-	got, err := c.kind.verifierOf(password, c.verifier.Salt, c.verifier.Iterations)
+	got, err := c.kind.VerifierOf(password, c.verifier.Salt, c.verifier.Iterations)
 	return err == nil && subtle.ConstantTimeCompare(got.StoredKey, c.verifier.StoredKey) == 1 && c.known
 }
 
@@ -140,11 +143,11 @@ func (u *Users) remember(c candidate) {
 
 // verifier returns a user's verifier, or a decoy if there is none. The decoy is made
 // in both cases, so that both take as long.
-func (u *Users) verifier(kind SCRAM, name string) (verifier controller.Credential, known bool, err error) {
+func (u *Users) verifier(kind scram.Mechanism, name string) (verifier scram.Credential, known bool, err error) {
 	return u.verifierIn(u.image(), kind, name)
 }
 
-func (u *Users) verifierIn(image *controller.Image, kind SCRAM, name string) (verifier controller.Credential, known bool, err error) {
+func (u *Users) verifierIn(image *controller.Image, kind scram.Mechanism, name string) (verifier scram.Credential, known bool, err error) {
 	if image == nil {
 		return verifier, false, ErrNoMetadata
 	}
@@ -170,7 +173,7 @@ type storedVerifier struct{ mechanism, text string }
 
 // passwordIn returns the credential that image has. Pass the image that the client was checked
 // against: a later one may have a password that the client does not know.
-func (u *Users) passwordIn(image *controller.Image, kind SCRAM, user string) *Password {
+func (u *Users) passwordIn(image *controller.Image, kind scram.Mechanism, user string) *Password {
 	p := &Password{image: u.image, user: user}
 	p.proven.Store(&storedVerifier{kind.Name, image.Users().StoredCredential(user, kind.Name)})
 	return p
@@ -198,7 +201,7 @@ func (p *Password) Adopt() {
 	}
 	next := storedVerifier{mechanism: p.proven.Load().mechanism}
 	next.text = image.Users().StoredCredential(p.user, next.mechanism)
-	for _, kind := range SCRAMs {
+	for _, kind := range scram.Mechanisms {
 		if next.text == "" {
 			next = storedVerifier{kind.Name, image.Users().StoredCredential(p.user, kind.Name)}
 		}
@@ -206,4 +209,36 @@ func (p *Password) Adopt() {
 	if next.text != "" {
 		p.proven.Store(&next)
 	}
+}
+
+// InitialUsers are the changes that create the users in a file of initial users.
+func InitialUsers(path string) (users []controller.UserAlteration, err error) {
+	stored, err := scram.ReadInitialUsers(path)
+	for _, u := range stored {
+		users = append(users, controller.UserAlteration{Name: u.Name, Set: u.Credentials})
+	}
+	return users, err
+}
+
+// WithPasswords adds the users in passwords that users lacks. It salts a password as the stored
+// verifier of that user is salted, so that the two can be compared.
+func WithPasswords(users []controller.UserAlteration, passwords map[string]string, stored *controller.Image) ([]controller.UserAlteration, error) {
+	for _, name := range slices.Sorted(maps.Keys(passwords)) {
+		if slices.ContainsFunc(users, func(u controller.UserAlteration) bool { return u.Name == name }) {
+			continue
+		}
+		user := controller.UserAlteration{Name: name, Set: map[string]scram.Credential{}}
+		for _, kind := range scram.Mechanisms {
+			like, ok := stored.Users().Credential(name, kind.Name)
+			if !ok {
+				like.Salt, like.Iterations = []byte(rand.Text()), scram.MinIterations
+			}
+			var err error
+			if user.Set[kind.Name], err = kind.VerifierOf(passwords[name], like.Salt, like.Iterations); err != nil {
+				return nil, err
+			}
+		}
+		users = append(users, user)
+	}
+	return users, nil
 }

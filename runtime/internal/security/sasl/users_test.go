@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/broker/brokertest"
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/security/scram"
 )
 
 // userStore is the metadata of a running broker.
@@ -38,13 +39,13 @@ func (s userStore) alter(users ...controller.UserAlteration) {
 	}
 }
 
-func (s userStore) setPassword(name, password, salt string, kind SCRAM) {
+func (s userStore) setPassword(name, password, salt string, kind scram.Mechanism) {
 	s.t.Helper()
-	c, err := kind.verifierOf(password, []byte(salt), MinIterations)
+	c, err := kind.VerifierOf(password, []byte(salt), scram.MinIterations)
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	s.alter(controller.UserAlteration{Name: name, Set: map[string]controller.Credential{kind.Name: c}})
+	s.alter(controller.UserAlteration{Name: name, Set: map[string]scram.Credential{kind.Name: c}})
 }
 
 func TestAPasswordHoldsUntilItIsChangedOrDeleted(t *testing.T) {
@@ -56,8 +57,8 @@ func TestAPasswordHoldsUntilItIsChangedOrDeleted(t *testing.T) {
 			t.Errorf("%s with %q: %v, want %v", name, password, err, want)
 		}
 	}
-	store.setPassword("alice", "old", "salt", SCRAMs[0])
-	store.setPassword("bob", "bobs", "salt", SCRAMs[1])
+	store.setPassword("alice", "old", "salt", scram.Mechanisms[0])
+	store.setPassword("bob", "bobs", "salt", scram.Mechanisms[1])
 	check("alice", "old", nil)
 	check("bob", "bobs", nil)
 	check("bob", "old", errWrongPassword)
@@ -67,10 +68,10 @@ func TestAPasswordHoldsUntilItIsChangedOrDeleted(t *testing.T) {
 	check("alice", "old", nil)
 	users.hashes = newHashLimiter(1)
 
-	store.setPassword("alice", "new", "salt", SCRAMs[0])
+	store.setPassword("alice", "new", "salt", scram.Mechanisms[0])
 	check("alice", "old", errWrongPassword)
 	check("alice", "new", nil)
-	store.alter(controller.UserAlteration{Name: "alice", Delete: []string{SCRAMs[0].Name}})
+	store.alter(controller.UserAlteration{Name: "alice", Delete: []string{scram.Mechanisms[0].Name}})
 	check("alice", "new", errUnknownUser)
 
 	users = NewUsers(func() *controller.Image { return nil })
@@ -80,13 +81,13 @@ func TestAPasswordHoldsUntilItIsChangedOrDeleted(t *testing.T) {
 func TestDecoysAreStableSecretAndLookLikeTheClustersUsers(t *testing.T) {
 	store := startUserStore(t)
 	add := func(name, salt string, iterations int32) controller.UserAlteration {
-		c := controller.Credential{Salt: []byte(salt), Iterations: iterations}
-		return controller.UserAlteration{Name: name, Set: map[string]controller.Credential{SCRAMs[0].Name: c, SCRAMs[1].Name: c}}
+		c := scram.Credential{Salt: []byte(salt), Iterations: iterations}
+		return controller.UserAlteration{Name: name, Set: map[string]scram.Credential{scram.Mechanisms[0].Name: c, scram.Mechanisms[1].Name: c}}
 	}
 	const java = "1fj3k2l0z9x8c7v6b5n4m3q2w1"
 	store.alter(add("a", java, 8192), add("b", java, 8192), add("c", java, 8192), add("d", "SIXTEEN BYTES...", 5000))
 	users, restarted := NewUsers(store.Image), NewUsers(store.Image)
-	decoy := func(u *Users, kind SCRAM, name string) controller.Credential {
+	decoy := func(u *Users, kind scram.Mechanism, name string) scram.Credential {
 		c, known, err := u.verifier(kind, name)
 		if known || err != nil {
 			t.Fatal(known, err)
@@ -96,17 +97,17 @@ func TestDecoysAreStableSecretAndLookLikeTheClustersUsers(t *testing.T) {
 	javaForm, likeJava, salts := regexp.MustCompile(`^(1[0-9a-z]{25}|[1-9a-z][0-9a-z]{19,24})$`), 0, map[string]bool{}
 	for i := range 400 {
 		name := fmt.Sprint("user", i)
-		c, other := decoy(users, SCRAMs[0], name), decoy(users, SCRAMs[1], name)
+		c, other := decoy(users, scram.Mechanisms[0], name), decoy(users, scram.Mechanisms[1], name)
 		switch {
 		case c.Iterations == 8192 && javaForm.Match(c.Salt):
 			likeJava++
 		case c.Iterations != 5000 || len(c.Salt) != 16:
 			t.Fatalf("%s has %d iterations and the salt %q, like no user", name, c.Iterations, c.Salt)
 		}
-		if again := decoy(restarted, SCRAMs[0], name); !bytes.Equal(again.Salt, c.Salt) || again.Iterations != c.Iterations || other.Iterations != c.Iterations {
+		if again := decoy(restarted, scram.Mechanisms[0], name); !bytes.Equal(again.Salt, c.Salt) || again.Iterations != c.Iterations || other.Iterations != c.Iterations {
 			t.Fatalf("%s: %v, after a restart %v, and for SHA-512 %v", name, c, again, other)
 		}
-		if guess := users.decoys.make(store.Image(), []byte("another key"), SCRAMs[0], name); bytes.Equal(guess.Salt, c.Salt) {
+		if guess := users.decoys.make(store.Image(), []byte("another key"), scram.Mechanisms[0], name); bytes.Equal(guess.Salt, c.Salt) {
 			t.Fatalf("%s: the salt does not depend on the cluster's key", name)
 		}
 		salts[string(c.Salt)], salts[string(other.Salt)] = true, true
@@ -115,7 +116,7 @@ func TestDecoysAreStableSecretAndLookLikeTheClustersUsers(t *testing.T) {
 		t.Errorf("%d of 400 decoys look like three of four users; %d of 800 salts differ", likeJava, len(salts))
 	}
 	store.alter(add("a", "12", 4444), add("b", "12", 4444), add("c", "12", 4444), add("d", "12", 4444))
-	if c := decoy(users, SCRAMs[0], "x"); c.Iterations != 4444 || len(c.Salt) != 2 {
+	if c := decoy(users, scram.Mechanisms[0], "x"); c.Iterations != 4444 || len(c.Salt) != 2 {
 		t.Errorf("after all users changed, a decoy is %v", c)
 	}
 }
@@ -152,7 +153,7 @@ func TestGuessingGetsAQuarterOfTheCPUsAndHostsTakeTurns(t *testing.T) {
 
 func TestPlainLogins(t *testing.T) {
 	store := startUserStore(t)
-	store.setPassword("stored", "pw", "salt", SCRAMs[0])
+	store.setPassword("stored", "pw", "salt", scram.Mechanisms[0])
 	node := Node{Users: NewUsers(store.Image)}
 	build := func(listener string) Mechanism {
 		l, err := node.Listener(propsOf(listener, "sasl.enabled.mechanisms", "PLAIN",
@@ -184,7 +185,7 @@ func TestPlainLogins(t *testing.T) {
 
 func BenchmarkPasswordCheck(b *testing.B) {
 	store := startUserStore(b)
-	for _, kind := range SCRAMs {
+	for _, kind := range scram.Mechanisms {
 		store.setPassword("alice", "pw", "salt", kind)
 	}
 	users := NewUsers(store.Image)

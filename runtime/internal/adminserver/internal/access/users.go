@@ -15,11 +15,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/internal/kafka/nullable"
+	"github.com/sluicehq/sluice/internal/security/scram"
 	"github.com/sluicehq/sluice/runtime/internal/adminserver/internal/paging"
 	"github.com/sluicehq/sluice/runtime/internal/localclient"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 	"github.com/sluicehq/sluice/runtime/internal/security/httpauth"
-	"github.com/sluicehq/sluice/runtime/internal/security/sasl"
 )
 
 const (
@@ -115,7 +115,7 @@ func CreateUser(ctx context.Context, c *kgo.Client, u NewUser) error {
 	var credentials []kadm.CredInfo
 	for _, m := range mechanisms {
 		if len(u.Mechanisms) == 0 || slices.Contains(u.Mechanisms, m.String()) {
-			credentials = append(credentials, kadm.CredInfo{Mechanism: m, Iterations: sasl.MinIterations})
+			credentials = append(credentials, kadm.CredInfo{Mechanism: m, Iterations: scram.MinIterations})
 		}
 	}
 	if len(credentials) < len(u.Mechanisms) {

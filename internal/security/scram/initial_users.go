@@ -1,4 +1,4 @@
-package sasl
+package scram
 
 import (
 	"cmp"
@@ -7,15 +7,14 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
-	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/encoding/bounded"
 	"github.com/sluicehq/sluice/internal/text/textfile"
 )
@@ -31,8 +30,14 @@ var initialLine = regexp.MustCompile(`^(.*\S)\s+(SCRAM-[A-Z0-9-]+)\$([0-9]+):([^
 
 const initialForm = "NAME MECHANISM$ITERATIONS:SALT$STORED_KEY:SERVER_KEY"
 
+// StoredUser is a user as the file has it.
+type StoredUser struct {
+	Name        string
+	Credentials map[string]Credential // by mechanism
+}
+
 // ReadInitialUsers reads a file that AddInitialUser wrote. Its errors quote no line.
-func ReadInitialUsers(path string) ([]controller.UserAlteration, error) {
+func ReadInitialUsers(path string) ([]StoredUser, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -45,17 +50,18 @@ func ReadInitialUsers(path string) ([]controller.UserAlteration, error) {
 	return users, err
 }
 
-func readInitial(f *os.File) (users []controller.UserAlteration, text string, err error) {
+func readInitial(f *os.File) (users []StoredUser, text string, err error) {
 	b, err := bounded.ReadAll(f, f.Name(), maxInitialBytes)
 	if err != nil {
 		return nil, "", err
 	}
-	users, err = parseInitial(f.Name(), string(b))
+	users, err = ParseInitialUsers(f.Name(), string(b))
 	return users, string(b), err
 }
 
-func parseInitial(path, text string) (users []controller.UserAlteration, err error) {
-	byName := map[string]map[string]controller.Credential{}
+// ParseInitialUsers reads the text of a file, whose path only the errors name.
+func ParseInitialUsers(path, text string) (users []StoredUser, err error) {
+	byName := map[string]map[string]Credential{}
 	for i, line := range strings.Split(string(textfile.Clean([]byte(text))), "\n") {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
@@ -68,21 +74,21 @@ func parseInitial(path, text string) (users []controller.UserAlteration, err err
 			return nil, fmt.Errorf("%s:%d: %w", path, i+1, err)
 		}
 		if byName[name] == nil {
-			byName[name] = map[string]controller.Credential{}
-			users = append(users, controller.UserAlteration{Name: name, Set: byName[name]})
+			byName[name] = map[string]Credential{}
+			users = append(users, StoredUser{Name: name, Credentials: byName[name]})
 		}
 		byName[name][kind.Name] = verifier
 	}
 	return users, nil
 }
 
-func parseInitialLine(line string) (name string, kind SCRAM, c controller.Credential, err error) {
+func parseInitialLine(line string) (name string, kind Mechanism, c Credential, err error) {
 	malformed := errors.New("want " + initialForm + ", as sluice user create --initial-users writes it")
 	match := initialLine.FindStringSubmatch(line)
 	if match == nil {
 		return "", kind, c, malformed
 	}
-	kind, known := FindSCRAM(match[2])
+	kind, known := Find(match[2])
 	iterations, _ := strconv.ParseInt(match[3], 10, 32) // too large a number becomes the largest
 	c.Iterations = int32(iterations)
 	for i, field := range []*[]byte{&c.Salt, &c.StoredKey, &c.ServerKey} {
@@ -98,7 +104,7 @@ func parseInitialLine(line string) (name string, kind SCRAM, c controller.Creden
 
 func checkInitial(name string, iterations int32) error {
 	switch {
-	case name == "" || len(name) > maxNameBytes || !validText(name):
+	case name == "" || len(name) > maxNameBytes || !utf8.ValidString(name) || strings.Contains(name, "\x00"):
 		return fmt.Errorf("a user name must be UTF-8 of 1 to %d bytes", maxNameBytes)
 	case name[0] == '#' || name != strings.TrimSpace(name) || strings.ContainsFunc(name, unicode.IsControl):
 		return errors.New("the name of an initial user cannot start with #, start or end with a space, or hold a control character")
@@ -108,39 +114,19 @@ func checkInitial(name string, iterations int32) error {
 	return nil
 }
 
-// WithPasswords adds the users in passwords that users lacks. It salts a password as the stored
-// verifier of that user is salted, so that the two can be compared.
-func WithPasswords(users []controller.UserAlteration, passwords map[string]string, stored *controller.Image) ([]controller.UserAlteration, error) {
-	for _, name := range slices.Sorted(maps.Keys(passwords)) {
-		if slices.ContainsFunc(users, func(u controller.UserAlteration) bool { return u.Name == name }) {
-			continue
-		}
-		user := controller.UserAlteration{Name: name, Set: map[string]controller.Credential{}}
-		for _, kind := range SCRAMs {
-			like, ok := stored.Users().Credential(name, kind.Name)
-			if !ok {
-				like.Salt, like.Iterations = []byte(rand.Text()), MinIterations
-			}
-			var err error
-			if user.Set[kind.Name], err = kind.verifierOf(passwords[name], like.Salt, like.Iterations); err != nil {
-				return nil, err
-			}
-		}
-		users = append(users, user)
-	}
-	return users, nil
+// InitialUser is a user for the file of the setting initial-users.
+type InitialUser struct {
+	Name, Password string
+	Mechanisms     []string // nil: SCRAM-SHA-256 and SCRAM-SHA-512
+	Iterations     int32    // 0: 4096
+	// SaltSeed, if set, decides the salts, so that each node of a cluster can write the same file.
+	SaltSeed string
 }
 
-// AddInitialUser appends a user's verifiers to a file, which it creates with mode 0600.
-// Without a seed the salts are random.
-func AddInitialUser(path, name, password string, kinds []SCRAM, iterations int32, saltSeed string) (err error) {
-	if err := checkInitial(name, iterations); err != nil {
-		return err
-	}
-	if password == "" {
-		return errors.New("the password is empty")
-	}
-	lines, err := initialLines(name, password, kinds, iterations, cmp.Or(saltSeed, rand.Text()))
+// AddInitialUser appends a user's verifiers, not its password, to the file at path.
+// It creates the file with mode 0600, and refuses a name that the file has.
+func AddInitialUser(path string, u InitialUser) (err error) {
+	lines, err := u.lines()
 	if err != nil {
 		return err
 	}
@@ -153,8 +139,8 @@ func AddInitialUser(path, name, password string, kinds []SCRAM, iterations int32
 	switch {
 	case err != nil:
 		return err
-	case slices.ContainsFunc(users, func(u controller.UserAlteration) bool { return u.Name == name }):
-		return fmt.Errorf("%s has the user %q already; remove its lines first", path, name)
+	case slices.ContainsFunc(users, func(known StoredUser) bool { return known.Name == u.Name }):
+		return fmt.Errorf("%s has the user %q already; remove its lines first", path, u.Name)
 	case text == "":
 		lines = "# Users that a cluster takes in once: " + initialForm + "\n" + lines
 	case !strings.HasSuffix(text, "\n"):
@@ -166,16 +152,32 @@ func AddInitialUser(path, name, password string, kinds []SCRAM, iterations int32
 	return f.Sync()
 }
 
-func initialLines(name, password string, kinds []SCRAM, iterations int32, saltSeed string) (lines string, err error) {
+// lines has one line for each of the user's mechanisms.
+func (u InitialUser) lines() (lines string, err error) {
+	for _, name := range u.Mechanisms {
+		if _, ok := Find(name); !ok {
+			return "", fmt.Errorf("%q is not SCRAM-SHA-256 or SCRAM-SHA-512", name)
+		}
+	}
+	iterations, seed := cmp.Or(u.Iterations, MinIterations), cmp.Or(u.SaltSeed, rand.Text())
+	if err := checkInitial(u.Name, iterations); err != nil {
+		return "", err
+	}
+	if u.Password == "" {
+		return "", errors.New("the password is empty")
+	}
 	encode := base64.StdEncoding.EncodeToString
-	for _, kind := range kinds {
-		sum := sha256.Sum256([]byte(saltSeed + "\n" + kind.Name + "\n" + name))
-		salt := sum[:saltBytes]
-		c, err := kind.verifierOf(password, salt, iterations)
+	for _, kind := range Mechanisms {
+		if len(u.Mechanisms) > 0 && !slices.Contains(u.Mechanisms, kind.Name) {
+			continue
+		}
+		sum := sha256.Sum256([]byte(seed + "\n" + kind.Name + "\n" + u.Name))
+		salt := sum[:SaltBytes]
+		c, err := kind.VerifierOf(u.Password, salt, iterations)
 		if err != nil {
 			return "", err
 		}
-		lines += fmt.Sprintf("%s %s$%d:%s$%s:%s\n", name, kind.Name, iterations, encode(salt), encode(c.StoredKey), encode(c.ServerKey))
+		lines += fmt.Sprintf("%s %s$%d:%s$%s:%s\n", u.Name, kind.Name, iterations, encode(salt), encode(c.StoredKey), encode(c.ServerKey))
 	}
 	return lines, nil
 }
