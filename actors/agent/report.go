@@ -11,6 +11,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/health"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/topologies"
 
@@ -164,14 +165,14 @@ func componentStatus(name, kind string, p supervise.Part) Part {
 	return status
 }
 
-// troubled marks a running component that cannot do its work, if there is a reason.
-func (p *Part) troubled(reason string, since time.Time) {
+// troubled marks a running component that cannot do its work, if it has a problem.
+func (p *Part) troubled(problem *health.Problem) {
 	switch {
-	case reason == "" || p.State != Running:
-	case strings.HasPrefix(reason, kafkaclient.SkippedPrefix):
-		p.Reason = reason
+	case problem == nil || problem.Reason == "" || p.State != Running:
+	case strings.HasPrefix(problem.Reason, kafkaclient.SkippedPrefix):
+		p.Reason = problem.Reason
 	default:
-		p.State, p.Reason, p.Failure, p.Since = Backoff, reason, reason, since
+		p.State, p.Reason, p.Failure, p.Since = Backoff, problem.Reason, problem.Reason, problem.Since
 	}
 }
 

@@ -111,7 +111,7 @@ func (c *diskCluster) awaitProblem(of int32, text string) {
 	c.t.Helper()
 	for _, asked := range c.Nodes {
 		eventually(c.t, "health says "+text, func() bool {
-			return slices.ContainsFunc(asked.Watchdog.Problems(of), func(p health.NodeProblem) bool { return strings.Contains(p.Text, text) && !p.Unready })
+			return slices.ContainsFunc(asked.Watchdog.Problems(of), func(p health.Problem) bool { return strings.Contains(p.Reason, text) && !p.Blocks })
 		})
 	}
 }

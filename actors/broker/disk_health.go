@@ -74,7 +74,7 @@ func (s diskScan) locate(store *persistence.Store, r partition.Ref) {
 
 // describeDisks names every disk, of which a node has at most 128.
 func (s diskScan) describeDisks(report *HealthReport, disks []persistence.DiskInfo) {
-	var problems []health.NodeProblem
+	var problems []health.Problem
 	for _, d := range disks {
 		switch {
 		case d.Offline != "":
@@ -85,7 +85,7 @@ func (s diskScan) describeDisks(report *HealthReport, disks []persistence.DiskIn
 				"disk %s is read-only. It holds %s, and new records go to the other disks; make it writable and restart the node, or run on that node: sluice disk drain %[1]s",
 				d.Dir, heldBy(d, s.onDisk[d.Dir]))))
 		case d.Slow:
-			problems = append(problems, health.NodeProblem{Cause: health.SlowDataDisk, Text: fmt.Sprintf(
+			problems = append(problems, health.Problem{Cause: health.SlowDataDisk, Reason: fmt.Sprintf(
 				"disk %s is slow: a write takes %s. It holds %s, led by other nodes where possible; check or replace the disk",
 				d.Dir, d.Latency.Round(10*time.Millisecond), someReplicas(s.onDisk[d.Dir]))})
 		case d.Full:
@@ -131,13 +131,13 @@ var nextSteps = map[partition.DiskState]string{
 
 func (s diskScan) describeReplicas(report *HealthReport) {
 	for _, state := range slices.Sorted(maps.Keys(s.inState)) {
-		report.Problems = append(report.Problems, health.NodeProblem{Cause: health.OfflineDisk, Text: someReplicas(s.inState[state]) + " " + nextSteps[state]})
+		report.Problems = append(report.Problems, health.Problem{Cause: health.OfflineDisk, Reason: someReplicas(s.inState[state]) + " " + nextSteps[state]})
 	}
 }
 
 // offlineProblem is about a disk. That does not hold up a rolling restart; its replicas do.
-func offlineProblem(text string) health.NodeProblem {
-	return health.NodeProblem{Cause: health.OfflineDisk, Text: text, Background: true}
+func offlineProblem(text string) health.Problem {
+	return health.Problem{Cause: health.OfflineDisk, Reason: text, Background: true}
 }
 
 func someReplicas(names []string) string {

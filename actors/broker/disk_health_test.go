@@ -59,7 +59,7 @@ func TestHealthNamesEveryDiskAndFewReplicas(t *testing.T) {
 		t.Fatalf("got %+v, want a problem for each offline disk, and a warning for the full one", report)
 	}
 	for n, p := range report.Problems {
-		if !strings.HasPrefix(p.Text, disks[2+n].Offline) || !strings.Contains(p.Text, "995 more") || p.Unready {
+		if !strings.HasPrefix(p.Reason, disks[2+n].Offline) || !strings.Contains(p.Reason, "995 more") || p.Blocks {
 			t.Errorf("disk %d: %+v", n, p)
 		}
 	}

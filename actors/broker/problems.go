@@ -24,11 +24,11 @@ const (
 )
 
 // ActorProblems are the problems of a node's actor tree as the node reports them.
-func ActorProblems(found []health.NodeProblem) []health.NodeProblem {
+func ActorProblems(found []health.Problem) []health.Problem {
 	var r HealthReport
 	for _, p := range found {
 		// An agent decides on readiness itself: another sink of a group may do the work.
-		p.Unready = p.Failed && !p.Under("agent") || p.Cause == health.ActorDown && costsLeadership(p)
+		p.Blocks = p.Failed && !p.Under("agent") || p.Cause == health.ActorDown && costsLeadership(p)
 		if !p.Failed && p.Under("agent") {
 			p.NeedsRestart = false // a component may hang on its server
 		}
@@ -38,40 +38,40 @@ func ActorProblems(found []health.NodeProblem) []health.NodeProblem {
 }
 
 // StoreProblems is the damage to a node's store that needs an operator.
-func StoreProblems(store *persistence.Store) []health.NodeProblem {
+func StoreProblems(store *persistence.Store) []health.Problem {
 	if err := store.Damage(); err != nil {
-		return []health.NodeProblem{{Cause: health.DamagedStore, Text: err.Error()}}
+		return []health.Problem{{Cause: health.DamagedStore, Reason: err.Error()}}
 	}
 	return nil
 }
 
 // costsLeadership says whether p is about an actor that a partition's leader needs. Stalled work
 // costs none: its cause is mostly in the data or outside, and would meet the next leader too.
-func costsLeadership(p health.NodeProblem) bool {
+func costsLeadership(p health.Problem) bool {
 	return p.Cause != health.Stalled && slices.Contains([]string{"broker", "partition", "controller", "group", "share", "txn"}, p.Kind)
 }
 
 // areAlike reports whether q may be counted with p: health treats them the same.
-func areAlike(p, q health.NodeProblem) bool {
+func areAlike(p, q health.Problem) bool {
 	return p.Cause == q.Cause && p.Kind == q.Kind && p.Subject == q.Subject &&
 		p.Failed == q.Failed && p.Background == q.Background && p.NeedsRestart == q.NeedsRestart
 }
 
 // add names a problem, or counts it with the last one that is like it.
-func (r *HealthReport) add(p health.NodeProblem) {
+func (r *HealthReport) add(p health.Problem) {
 	alike, last := 0, len(r.Problems)-1
 	for i, named := range r.Problems {
 		if areAlike(named, p) {
 			alike, last = alike+1, i
 		}
 	}
-	if alike == alikeMax || len(r.Problems) >= problemsMax && !p.Unready && !p.NeedsRestart {
+	if alike == alikeMax || len(r.Problems) >= problemsMax && !p.Blocks && !p.NeedsRestart {
 		r.Problems[last].More++
 		return
 	}
-	p.Text = topologies.Redact(p.Text) // it may quote a secret that only this node knows
-	if len(p.Text) > problemBytesMax {
-		p.Text = strings.ToValidUTF8(p.Text[:problemBytesMax], "") + "…"
+	p.Reason = topologies.Redact(p.Reason) // it may quote a secret that only this node knows
+	if len(p.Reason) > problemBytesMax {
+		p.Reason = strings.ToValidUTF8(p.Reason[:problemBytesMax], "") + "…"
 	}
 	r.Problems = append(r.Problems, p)
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/ask"
-	"github.com/sluicehq/sluice/internal/health"
 	"github.com/sluicehq/sluice/internal/topic/offsetgap"
 	"github.com/sluicehq/sluice/persistence"
 )
@@ -200,7 +199,7 @@ type HealthReport struct {
 	ProbationFor []partition.ID
 	// Offline are its replicas on a failed or missing data disk, and Slow those on a slow one.
 	Offline, Slow ReplicaSet `json:",omitempty"`
-	Problems      []health.NodeProblem
+	Problems      reportedProblems
 	// Warnings need an operator soon, but keep the node from nothing.
 	Warnings []string `json:",omitempty"`
 	// GroupWarnings name the streams groups that it coordinates and that cannot work.

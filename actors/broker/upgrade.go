@@ -1,6 +1,7 @@
 package broker
 
-// This file has what earlier releases left in the metadata and in restored stores.
+// This file has what earlier releases left in the metadata and in restored stores, and the encoding
+// of problems that their nodes read.
 
 import (
 	"context"
@@ -13,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/internal/cluster/inventory"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
+	"github.com/sluicehq/sluice/internal/health"
 	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -97,3 +99,37 @@ func unmarkedCopyState(restored persistence.Restored) copyState {
 
 // unmarkedMinProducerID stands in for the generation of a restore by a release without generations.
 func unmarkedMinProducerID(restored persistence.Restored) int64 { return int64(restored.Incarnation) }
+
+// reportedProblems encodes the problems of a HealthReport with the names that 65756b96 reads and sends.
+// Every node writes these, so other names must wait for the cluster version.
+type reportedProblems []health.Problem
+
+// wireProblem is health.Problem with other tags. The compiler keeps their fields the same.
+type wireProblem struct {
+	Cause                string
+	Reason               string    `json:"Text"`
+	Since                time.Time `json:"-"`
+	More                 int
+	Blocks               bool `json:"Unready"`
+	Actor, Kind, Subject string
+	Failed, Background   bool
+	NeedsRestart         bool
+}
+
+func (list reportedProblems) MarshalJSON() ([]byte, error) {
+	var wire []wireProblem
+	for _, p := range list {
+		wire = append(wire, wireProblem(p))
+	}
+	return json.Marshal(wire)
+}
+
+func (list *reportedProblems) UnmarshalJSON(text []byte) error {
+	var wire []wireProblem
+	err := json.Unmarshal(text, &wire)
+	*list = nil
+	for _, p := range wire {
+		*list = append(*list, health.Problem(p))
+	}
+	return err
+}

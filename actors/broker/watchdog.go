@@ -79,7 +79,7 @@ func (w *Watchdog) check() {
 }
 
 // ReportActors tells the other nodes what is wrong with the actors, in place of a watchdog that does not run.
-func (w *Watchdog) ReportActors(found []health.NodeProblem) {
+func (w *Watchdog) ReportActors(found []health.Problem) {
 	w.publishHealth(HealthReport{Node: w.env.Node(), Problems: ActorProblems(found)})
 }
 
@@ -92,8 +92,8 @@ func (w *Watchdog) publishHealth(report HealthReport) {
 		}
 	}
 	for _, p := range report.Problems {
-		if !slices.ContainsFunc(before.Problems, func(was health.NodeProblem) bool { return was.Cause == p.Cause && was.Kind == p.Kind }) {
-			w.log(slog.LevelWarn, "node unhealthy", "cause", p.Cause, "problem", p.Text)
+		if !slices.ContainsFunc(before.Problems, func(was health.Problem) bool { return was.Cause == p.Cause && was.Kind == p.Kind }) {
+			w.log(slog.LevelWarn, "node unhealthy", "cause", p.Cause, "problem", p.Reason)
 		}
 	}
 	if len(report.Problems) == 0 && len(before.Problems) > 0 {
@@ -116,7 +116,7 @@ func (w *Watchdog) checkDisk(report *HealthReport, peers []int32) (transfer bool
 	}
 	transfer, problem := w.disk.sample(report.DiskLatency, others)
 	if problem != "" {
-		report.add(health.NodeProblem{Cause: health.SlowDisk, Text: problem, Unready: true})
+		report.add(health.Problem{Cause: health.SlowDisk, Reason: problem, Blocks: true})
 	}
 	for _, p := range StoreProblems(w.env.Store) {
 		report.add(p)
@@ -129,19 +129,19 @@ func (w *Watchdog) checkLinks(report *HealthReport) {
 	w.isolation.check()
 	if w.env.BrokenLinks != nil {
 		for _, problem := range w.env.BrokenLinks() {
-			report.add(health.NodeProblem{Cause: health.BrokenLink, Text: problem})
+			report.add(health.Problem{Cause: health.BrokenLink, Reason: problem})
 		}
 	}
 	if w.env.ForeignPeers != nil {
 		for _, problem := range w.env.ForeignPeers() {
-			report.add(health.NodeProblem{Cause: health.OtherCluster, Text: problem})
+			report.add(health.Problem{Cause: health.OtherCluster, Reason: problem})
 		}
 	}
 }
 
 // checkReplicas has each replica transfer leadership whose disk, actor, coordinator or log is sick.
-func (w *Watchdog) checkReplicas(report *HealthReport, found []health.NodeProblem, slow bool) {
-	sick := map[string]health.NodeProblem{}
+func (w *Watchdog) checkReplicas(report *HealthReport, found []health.Problem, slow bool) {
+	sick := map[string]health.Problem{}
 	for _, p := range found {
 		if costsLeadership(p) {
 			sick[p.Actor] = p
@@ -165,7 +165,7 @@ func (w *Watchdog) checkReplicas(report *HealthReport, found []health.NodeProble
 		unfit = unfit || report.Slow.has(r.ID())
 		stalled := r.Stalled()
 		if stalled {
-			report.add(health.NodeProblem{Cause: health.BrokenLink, Text: fmt.Sprintf("the records of %s did not reach its followers, so it has transferred leadership; check the network", r.ID())})
+			report.add(health.Problem{Cause: health.BrokenLink, Reason: fmt.Sprintf("the records of %s did not reach its followers, so it has transferred leadership; check the network", r.ID())})
 		}
 		if stalled || unfit {
 			if w.probations[r.ID()] == nil {
@@ -175,7 +175,7 @@ func (w *Watchdog) checkReplicas(report *HealthReport, found []health.NodeProble
 		}
 		if damage := r.Check(partition.Checkup{Down: own.Cause == health.ActorDown, Unfit: unfit || all || slow, Fit: fit, Works: works}); damage != "" {
 			report.Damaged = append(report.Damaged, r.ID())
-			report.add(health.NodeProblem{Cause: health.DamagedReplica, Text: fmt.Sprintf("the replica of %s is damaged: %s", r.ID(), damage)})
+			report.add(health.Problem{Cause: health.DamagedReplica, Reason: fmt.Sprintf("the replica of %s is damaged: %s", r.ID(), damage)})
 		}
 	})
 	if all || len(report.UnfitFor)+len(report.Damaged) > unfitMax {
@@ -248,13 +248,13 @@ func (w *Watchdog) avoids(id partition.ID, node int32) bool {
 }
 
 // Problems are what a node of the cluster, which may be this one, reports as wrong with itself.
-func (w *Watchdog) Problems(node int32) []health.NodeProblem {
+func (w *Watchdog) Problems(node int32) []health.Problem {
 	reported := w.report(node).Problems
 	if node != w.env.Node() {
 		return reported
 	}
 	// The tree is more recent than the last report.
-	others := slices.DeleteFunc(slices.Clone(reported), func(p health.NodeProblem) bool { return p.Actor != "" })
+	others := slices.DeleteFunc(slices.Clone(reported), func(p health.Problem) bool { return p.Actor != "" })
 	return append(others, ActorProblems(w.env.Tree.Problems())...)
 }
 

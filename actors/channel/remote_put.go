@@ -137,22 +137,22 @@ func (h *remoteHealth) problem() (p *health.Problem) {
 	return p
 }
 
-// Trouble is why a Kafka, log or topic channel cannot use its topic, and since when; "" if it can.
+// Trouble is why a Kafka, log or topic channel cannot use its topic; nil if it can.
 // A Kafka or log channel that works names the records that it had to skip, without a time.
-func (r Ref) Trouble() (reason string, since time.Time) {
+func (r Ref) Trouble() *health.Problem {
 	if r.spec.topic != nil {
-		stats := r.spec.topic.Stats()
-		return stats.Problem, stats.ProblemSince
+		return r.spec.topic.Stats().Problem
 	}
-	if r.spec.Remote != nil {
-		if p := r.spec.Remote.health.problem(); p != nil {
-			return p.Reason, p.Since
-		}
-		if consumer := r.spec.Remote.health.consumer.Load(); consumer != nil {
-			return consumer.Skipped(), time.Time{}
-		}
+	if r.spec.Remote == nil {
+		return nil
 	}
-	return "", time.Time{}
+	if p := r.spec.Remote.health.problem(); p != nil {
+		return p
+	}
+	if consumer := r.spec.Remote.health.consumer.Load(); consumer != nil {
+		return kafkaclient.SkipProblem(consumer)
+	}
+	return nil
 }
 
 // ExpectPuts tells the channel that it has a source. A Kafka channel then checks that it

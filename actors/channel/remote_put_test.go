@@ -65,8 +65,8 @@ func TestAKafkaChannelWithoutABrokerIsInTrouble(t *testing.T) {
 	defer read.Taker("k1").Close()
 	for _, ref := range []channel.Ref{written, read} {
 		n.Until(ref.Name()+" is in trouble", func() bool {
-			reason, _ := ref.Trouble()
-			return strings.Contains(reason, "cannot reach Kafka at "+c.servers)
+			p := ref.Trouble()
+			return p != nil && strings.Contains(p.Reason, "cannot reach Kafka at "+c.servers)
 		})
 	}
 }

@@ -2,12 +2,12 @@ package source
 
 import (
 	"context"
-	"time"
 
 	"github.com/sluicehq/sluice/actors/internal/finish"
 	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
 	"github.com/sluicehq/sluice/actors/internal/runloop"
 	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/internal/health"
 )
 
 // This file asks a running source what only some kinds can tell or do.
@@ -26,18 +26,18 @@ func (s *Spec) watch(src api.Source) (end func()) {
 	return func() { s.watched.Store(nil) }
 }
 
-// Trouble is why a source that runs cannot read, and since when; "" if it can.
+// Trouble is why a source that runs cannot read; nil if it can.
 // A Kafka source that can read names the records that it had to skip, without a time.
-func (r Ref) Trouble() (reason string, since time.Time) {
+func (r Ref) Trouble() *health.Problem {
 	if w := r.spec.watched.Load(); w != nil {
 		if p := (*w).Problem(); p != nil {
-			return p.Reason, p.Since
+			return p
 		}
 		if kafka, ok := (*w).(kafkaclient.SkipReporter); ok {
-			return kafka.Skipped(), time.Time{}
+			return kafkaclient.SkipProblem(kafka)
 		}
 	}
-	return "", time.Time{}
+	return nil
 }
 
 // LostLines estimates how many lines a stopped source has lost with their files. It is

@@ -38,18 +38,18 @@ func (h *actorHealth) failed(at time.Time) {
 }
 
 // Problems lists what is wrong with any actor of the tree, by path.
-func (t *Tree) Problems() []health.NodeProblem { return t.problems(func(*part) {}) }
+func (t *Tree) Problems() []health.Problem { return t.problems(func(*part) {}) }
 
 // Check counts one check for every actor and all pending Work, and returns the Problems.
 // One caller calls it, about once a second.
-func (t *Tree) Check() []health.NodeProblem {
+func (t *Tree) Check() []health.Problem {
 	t.checked.Store(true)
 	return t.problems(t.age)
 }
 
 // Monitor stands in while nobody calls Check, and passes the Problems to report: a node may have
 // no watchdog, and a watchdog cannot report its own failure. It returns when done is closed.
-func (t *Tree) Monitor(done <-chan struct{}, report func([]health.NodeProblem)) {
+func (t *Tree) Monitor(done <-chan struct{}, report func([]health.Problem)) {
 	missed := 0
 	for !task.WaitAtMost(done, checkEvery) {
 		missed++
@@ -63,7 +63,7 @@ func (t *Tree) Monitor(done <-chan struct{}, report func([]health.NodeProblem)) 
 }
 
 // problems calls visit for each actor before it checks it. A temporary actor affects only its client.
-func (t *Tree) problems(visit func(*part)) (list []health.NodeProblem) {
+func (t *Tree) problems(visit func(*part)) (list []health.Problem) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := time.Now()
@@ -73,8 +73,8 @@ func (t *Tree) problems(visit func(*part)) (list []health.NodeProblem) {
 			list = p.appendProblems(list, now)
 		}
 	}
-	slices.SortFunc(list, func(a, b health.NodeProblem) int {
-		return cmp.Or(strings.Compare(a.Actor, b.Actor), strings.Compare(a.Text, b.Text))
+	slices.SortFunc(list, func(a, b health.Problem) int {
+		return cmp.Or(strings.Compare(a.Actor, b.Actor), strings.Compare(a.Reason, b.Reason))
 	})
 	return list
 }
@@ -95,24 +95,24 @@ func (t *Tree) age(p *part) {
 
 func (p *part) isDown() bool { return p.down || p.again != nil }
 
-func (p *part) appendProblems(list []health.NodeProblem, now time.Time) []health.NodeProblem {
-	add := func(found health.NodeProblem) {
-		found.Actor, found.Kind, found.Text = p.Path, p.Kind, p.Path+" "+found.Text
+func (p *part) appendProblems(list []health.Problem, now time.Time) []health.Problem {
+	add := func(found health.Problem) {
+		found.Actor, found.Kind, found.Reason = p.Path, p.Kind, p.Path+" "+found.Reason
 		list = append(list, found)
 	}
 	switch h := &p.health; {
 	case p.State == Failed:
-		add(health.NodeProblem{Cause: health.ActorDown, Failed: true, NeedsRestart: true, Text: fmt.Sprintf("is FAILED (%s); see sluice actor inspect %s, then restart the node", p.Reason, p.Path)})
+		add(health.Problem{Cause: health.ActorDown, Failed: true, NeedsRestart: true, Reason: fmt.Sprintf("is FAILED (%s); see sluice actor inspect %s, then restart the node", p.Reason, p.Path)})
 	case p.isDown() && h.checks >= downChecks:
-		add(health.NodeProblem{Cause: health.ActorDown, Text: "is down: " + p.Reason})
+		add(health.Problem{Cause: health.ActorDown, Reason: "is down: " + p.Reason})
 	case h.checks >= stuckChecks:
-		add(health.NodeProblem{Cause: health.ActorDown, NeedsRestart: h.checks >= hungChecks, Text: fmt.Sprintf("is stuck: it has finished no message for %d s", h.checks)})
+		add(health.Problem{Cause: health.ActorDown, NeedsRestart: h.checks >= hungChecks, Reason: fmt.Sprintf("is stuck: it has finished no message for %d s", h.checks)})
 	case now.Sub(h.failures[0]) < loopCalm && now.Sub(h.failures[len(h.failures)-1]) < loopWindow:
-		add(health.NodeProblem{Cause: health.ActorCrashLoop, Text: "is crash-looping: " + p.Reason})
+		add(health.Problem{Cause: health.ActorCrashLoop, Reason: "is crash-looping: " + p.Reason})
 	default:
 		p.eachPending(func(w *Work) {
 			if why := w.stall(); why != "" {
-				add(health.NodeProblem{Cause: health.Stalled, Subject: w.Subject, Background: w.Background, Text: why})
+				add(health.Problem{Cause: health.Stalled, Subject: w.Subject, Background: w.Background, Reason: why})
 			}
 		})
 	}

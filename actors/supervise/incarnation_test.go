@@ -38,7 +38,7 @@ func (h *house) checks(n int, want string) {
 	}
 	var got string
 	for _, p := range h.tree.Problems() {
-		got += strings.TrimPrefix(p.Text, p.Actor+" ")
+		got += strings.TrimPrefix(p.Reason, p.Actor+" ")
 	}
 	if !strings.HasPrefix(got, want) || want == "" && got != "" {
 		h.t.Errorf("after %d checks: %q, want %q", n, got, want)
@@ -153,7 +153,7 @@ func TestTheMonitorChecksOnlyWhileNobodyElseDoes(t *testing.T) {
 	inHouse(t, slowRestarts, func(t *testing.T, h *house) {
 		h.hiresIdle().Work("loading").Begin()
 		var reports, problems atomic.Int64
-		go h.tree.Monitor(t.Context().Done(), func(found []health.NodeProblem) {
+		go h.tree.Monitor(t.Context().Done(), func(found []health.Problem) {
 			reports.Add(1)
 			problems.Store(int64(len(found)))
 		})

@@ -38,7 +38,7 @@ func TestUnhealthyNamesActorsThatAreStuckDownOrCrashLooping(t *testing.T) {
 				got = ""
 				for _, p := range tree.Check() {
 					if p.Cause != health.Stalled && p.Under("worker") {
-						got += strings.TrimPrefix(p.Text, p.Actor+" ")
+						got += strings.TrimPrefix(p.Reason, p.Actor+" ")
 					}
 				}
 			}

@@ -238,7 +238,7 @@ func (n *node) healthy(ctx context.Context) error {
 	self, _ := status.Named(n.Name())
 	for _, p := range self.Problems {
 		if p.NeedsRestart {
-			return fmt.Errorf("%s %w: %s", n.Name(), errNeedsRestart, p.Text)
+			return fmt.Errorf("%s %w: %s", n.Name(), errNeedsRestart, p.Reason)
 		}
 	}
 	if problems := status.Problems(); len(problems) > 0 {

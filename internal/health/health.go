@@ -1,6 +1,5 @@
-// Package health has the two forms in which a problem travels to `sluice health`: a Problem from a
-// source, channel or sink to its agent, and a NodeProblem from the actor tree or the broker's
-// watchdog to the node and its peers.
+// Package health has the Problem that a component, an actor or the broker's watchdog reports, and
+// that `sluice health` shows.
 package health
 
 import (
@@ -8,12 +7,34 @@ import (
 	"time"
 )
 
-// Problem is why a component cannot do its work, and since when. Nobody changes one that has been
-// handed out, so other goroutines may read it.
+// Problem is one thing that keeps a component, an actor or a node from doing its work. Nobody changes
+// one that has been handed out, so other goroutines may read it.
+//
+// A source, channel or sink sets Reason and Since, and its agent reads no other field. The actor tree
+// and the watchdog set Cause, Reason and what applies of the rest.
+//
+// The tags are those of the admin API. Between nodes it travels in a broker.HealthReport.
 type Problem struct {
-	Reason string
-	// Since is the time of the first failure in a row.
-	Since time.Time
+	// What is wrong.
+	Cause  string    `json:"cause"` // one of Causes
+	Reason string    `json:"text"`  // for the operator, with the next step if there is one
+	Since  time.Time `json:"-"`     // the first failure in a row
+	More   int       `json:"-"`     // problems like it, which a report counts and does not name
+
+	// Blocks says that it makes the node unready.
+	Blocks bool `json:"blocks"`
+
+	// Which actor has it; all empty for a problem of a disk, a replica or the network.
+	Actor   string `json:"actor,omitempty"`   // its path, with which Reason begins
+	Kind    string `json:"-"`                 // such as partition or sink
+	Subject string `json:"subject,omitempty"` // what its stalled work is for, such as link/east
+	Failed  bool   `json:"-"`                 // its supervisor has stopped restarting it
+
+	// Background says that no client or replica waits for it, as for compaction or an offline disk,
+	// so that a rolling restart may go on.
+	Background bool `json:"background,omitempty"`
+	// NeedsRestart says that it will not pass until the node restarts. It fails /livez.
+	NeedsRestart bool `json:"needsRestart,omitempty"`
 }
 
 // After returns the problem that follows before, which may be nil, after an attempt that ended
@@ -23,12 +44,12 @@ func After(before *Problem, err error, now time.Time) *Problem {
 	case err == nil:
 		return nil
 	case before == nil:
-		return &Problem{err.Error(), now}
+		return &Problem{Reason: err.Error(), Since: now}
 	}
-	return &Problem{err.Error(), before.Since}
+	return &Problem{Reason: err.Error(), Since: before.Since}
 }
 
-// The causes of a NodeProblem. The admin API and the metrics show them.
+// The causes of a Problem. The admin API and the metrics show them.
 const (
 	SlowDisk       = "slow_disk"
 	SlowDataDisk   = "slow_data_disk"
@@ -48,27 +69,12 @@ var Causes = []string{
 	SlowDisk, SlowDataDisk, OfflineDisk, ActorDown, ActorCrashLoop, Stalled, DamagedReplica, DamagedStore, ClusterFenced, BrokenLink, OtherCluster,
 }
 
-// NodeProblem is one thing that keeps a node from doing its work. Nodes send it to each other as
-// JSON, so the names of its fields are part of their protocol.
-type NodeProblem struct {
-	Cause, Text string
-	More        int  // others like it, which are not named
-	Unready     bool // it fails the node's readiness probe
-
-	// The rest is set for the problem of an actor, whose path is Actor and begins Text.
-	Actor, Kind  string
-	Subject      string // what its stalled work is for, such as link/east
-	Failed       bool   // it is down until somebody restarts it
-	Background   bool   // no client or replica waits for its stalled work
-	NeedsRestart bool   // it will not recover by itself
-}
-
 // Under reports whether the problem is that of an actor at or below path.
-func (p NodeProblem) Under(path string) bool {
+func (p Problem) Under(path string) bool {
 	return p.Actor == path || strings.HasPrefix(p.Actor, path+"/")
 }
 
 // OfStorage reports whether p is a slow disk or a damaged store.
-func (p NodeProblem) OfStorage() bool {
+func (p Problem) OfStorage() bool {
 	return p.Cause == SlowDisk || p.Cause == SlowDataDisk || p.Cause == DamagedStore
 }

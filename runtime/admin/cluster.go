@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/health"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/persistence"
@@ -108,8 +109,8 @@ func (s ClusterStatus) Problems() (list []string) {
 			list = append(list, fmt.Sprintf("the disk of node %s is full: %s", n.Name, n.DiskFull))
 		}
 		for _, p := range n.Problems {
-			if n.Name != s.Asked || p.Text != s.Failed {
-				list = append(list, fmt.Sprintf("on node %s, %s", n.Name, p.Text))
+			if n.Name != s.Asked || p.Reason != s.Failed {
+				list = append(list, fmt.Sprintf("on node %s, %s", n.Name, p.Reason))
 			}
 		}
 	}
@@ -147,7 +148,7 @@ func (s ClusterStatus) Problems() (list []string) {
 func (s ClusterStatus) StopBlockers() []string {
 	s.Nodes = slices.Clone(s.Nodes)
 	for i, n := range s.Nodes {
-		s.Nodes[i].Problems = slices.DeleteFunc(slices.Clone(n.Problems), func(p NodeProblem) bool { return !p.delaysStop() })
+		s.Nodes[i].Problems = slices.DeleteFunc(slices.Clone(n.Problems), func(p health.Problem) bool { return !delaysStop(p) })
 	}
 	return s.Problems()
 }
@@ -193,7 +194,7 @@ type ClusterNode struct {
 	// DiskFull is set while the node refuses records for lack of disk space.
 	DiskFull *FullDisk `json:"diskFull,omitempty"`
 	// Problems keep the node from doing its work, although it runs.
-	Problems []NodeProblem `json:"problems,omitempty"`
+	Problems []health.Problem `json:"problems,omitempty"`
 	// Warnings name its data disks that are full, while the others take their records, and the streams groups that it coordinates and that are not ready.
 	Warnings []string `json:"warnings,omitempty"`
 	// ControllerOnly is set for a node that serves no clients and holds no replicas.
@@ -265,7 +266,7 @@ type (
 var servingActors = []string{"broker", "schema-registry", "watchdog"}
 
 // delaysStop says that p makes it unsafe to stop another node.
-func (p NodeProblem) delaysStop() bool {
+func delaysStop(p health.Problem) bool {
 	root, _, _ := strings.Cut(p.Actor, "/")
 	return p.Blocks || !p.Background && (p.Actor == "" || slices.Contains(servingActors, root))
 }

@@ -26,7 +26,9 @@ func (r Readiness) Healthy() bool {
 	return r.Ready && !slices.ContainsFunc(r.Reasons, func(why Reason) bool { return why.Unhealthy })
 }
 
-// Reason is why a part is not as it should be.
+// Reason is one line of a node's readiness: the state of something that is not as it should be. It is
+// derived from the Status for each answer, and also stands for what is no problem, such as a start,
+// a stop or a warning.
 type Reason struct {
 	Part   string      `json:"part"`
 	State  agent.State `json:"state"`
@@ -34,7 +36,7 @@ type Reason struct {
 	Since  time.Time   `json:"since,omitzero"`
 	// Blocks is true when the node is not ready for it.
 	Blocks bool `json:"blocks"`
-	// Unhealthy is true for a NodeProblem: work does not get done, even if the node is ready.
+	// Unhealthy is true for one of Status.Problems: work does not get done, even if the node is ready.
 	Unhealthy bool `json:"unhealthy,omitempty"`
 }
 
@@ -44,31 +46,16 @@ type PartState struct {
 	State agent.State `json:"state"`
 }
 
-// NodeProblem is something that keeps a running node from doing its work.
-type NodeProblem struct {
-	// Cause is slow_disk, slow_data_disk, offline_disk, actor_down, actor_crash_loop, stalled, damaged_replica, damaged_store, cluster_fenced, broken_link or other_cluster.
-	Cause string `json:"cause"`
-	Text  string `json:"text"`
-	// Blocks is true when the node is not ready for it.
-	Blocks bool `json:"blocks"`
-	// Actor is the path of the actor that has the problem, and Subject what its stalled work is for, such as link/east.
-	Actor   string `json:"actor,omitempty"`
-	Subject string `json:"subject,omitempty"`
-	// Background is true for a broker's stalled work that no client or replica waits for, such as compaction, and for an offline disk.
-	Background bool `json:"background,omitempty"`
-	// NeedsRestart is true if a restart of the node would help. It fails /livez.
-	NeedsRestart bool `json:"needsRestart,omitempty"`
-}
-
-func (p NodeProblem) reason() Reason {
+// reasonFor is the line that p gets in the node's readiness.
+func reasonFor(p health.Problem) Reason {
 	part := cmp.Or(p.Subject, p.Actor)
 	if part == "" || strings.HasPrefix(part, "broker/") {
 		part = "broker"
 	}
-	return Reason{Part: part, State: agent.Backoff, Reason: p.Text, Blocks: p.Blocks, Unhealthy: true}
+	return Reason{Part: part, State: agent.Backoff, Reason: p.Reason, Blocks: p.Blocks, Unhealthy: true}
 }
 
-func (p NodeProblem) ofAgent() bool { return strings.HasPrefix(p.Actor, "agent/") }
+func ofAgent(p health.Problem) bool { return strings.HasPrefix(p.Actor, "agent/") }
 
 // Ready says whether the node does all it was asked to.
 func (s Status) Ready() bool {
@@ -151,8 +138,8 @@ func (s Status) appendNodeProblems(reasons []Reason) []Reason {
 		reasons = append(reasons, Reason{Part: "broker", State: agent.Failed, Reason: s.Failed, Blocks: true, Unhealthy: true})
 	}
 	for _, p := range s.Problems {
-		if !p.ofAgent() && p.Text != s.Failed {
-			reasons = append(reasons, p.reason())
+		if !ofAgent(p) && p.Reason != s.Failed {
+			reasons = append(reasons, reasonFor(p))
 		}
 	}
 	return reasons
@@ -161,13 +148,13 @@ func (s Status) appendNodeProblems(reasons []Reason) []Reason {
 // appendAgentProblems adds the others. A component that is down has a reason already.
 func (s Status) appendAgentProblems(reasons []Reason) []Reason {
 	for _, p := range s.Problems {
-		if !p.ofAgent() {
+		if !ofAgent(p) {
 			continue
 		}
 		if i := slices.IndexFunc(reasons, func(r Reason) bool { return r.Part == p.Actor }); i >= 0 && p.Cause == health.ActorDown {
 			reasons[i].Unhealthy = true
 		} else {
-			reasons = append(reasons, p.reason())
+			reasons = append(reasons, reasonFor(p))
 		}
 	}
 	return reasons

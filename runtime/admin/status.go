@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/internal/health"
 	"github.com/sluicehq/sluice/runtime/deploy"
 )
 
@@ -38,7 +39,7 @@ type Status struct {
 	Stranded []string `json:"stranded,omitempty"`
 
 	// Problems keep the node from doing its work.
-	Problems []NodeProblem `json:"problems,omitempty"`
+	Problems []health.Problem `json:"problems,omitempty"`
 
 	// Warnings are further Reasons, none of which blocks.
 	Warnings []Reason `json:"warnings,omitempty"`

@@ -34,7 +34,7 @@ func (ca clusterAdmin) Cluster() (admin.ClusterStatus, error) {
 	s := admin.ClusterStatus{
 		ID: image.ClusterID, Asked: ca.env.Config.Name, Controller: b.Leaders.ControllerNode(), Headless: ca.cluster.whyNoController(), Epoch: int64(image.Epoch),
 		Topics: len(image.Topics()), Partitions: image.Partitions(), Leaderless: []string{}, Behind: []string{}, Moves: []admin.Move{},
-		Failed: firstFailed(b.Watchdog.Problems(b.Catalog.Node())), ThrottleBytesPerSecond: image.ReassignmentThrottle(),
+		Failed: firstFailed(shownProblems(b.Watchdog.Problems(b.Catalog.Node()))), ThrottleBytesPerSecond: image.ReassignmentThrottle(),
 		ClusterVersion: int(image.Version()), Generation: image.Lineage().Current(), Fence: image.Fence(), NoLease: ca.cluster.fencedOff() != "",
 	}
 	for _, founder := range image.Founders {
@@ -96,7 +96,7 @@ func (ca clusterAdmin) Cluster() (admin.ClusterStatus, error) {
 		s.Nodes = append(s.Nodes, admin.ClusterNode{
 			Number: peer.Node, Name: ca.cluster.displayName(peer), Kafka: net.JoinHostPort(peer.Host, strconv.Itoa(int(peer.Port))), Rack: peer.Rack,
 			State: image.ShownState(peer).String(), Reached: b.Leaders.Reachable(image, peer.Node), Leaving: peer.Remove, Leaders: leads[peer.Node], Replicas: l.Replicas, Agents: l.Agents, Pinned: pinned,
-			DiskFull: fullDisk(b, peer.Node), Problems: nodeProblems(b.Watchdog.Problems(peer.Node)), ControllerOnly: peer.ControllerOnly, Fallback: image.IsFallback(peer),
+			DiskFull: fullDisk(b, peer.Node), Problems: shownProblems(b.Watchdog.Problems(peer.Node)), ControllerOnly: peer.ControllerOnly, Fallback: image.IsFallback(peer),
 			Release:      int(ca.cluster.releaseOf(peer.Node)),
 			UntilRestart: peer.State == controller.Draining && !peer.Remove && !image.Drained(peer.Node),
 			Warnings:     slices.Concat(b.Watchdog.Warnings(peer.Node), b.GroupWarnings(peer.Node)),

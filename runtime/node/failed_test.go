@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/internal/health"
 	"github.com/sluicehq/sluice/internal/testing/tier"
-	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	deploys "github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/runtime/node"
@@ -47,7 +47,7 @@ func failAndRestart(t *testing.T, n *node.Node, path string) {
 	if s, err := n.ClusterAdmin.Cluster(); err != nil || !strings.Contains(strings.Join(s.Problems(), "\n"), path) {
 		t.Errorf("cluster health reports %q, %v; want %s named", s.Problems(), err, path)
 	}
-	if got := n.Reporter.Problems(); !slices.ContainsFunc(got, func(p admin.NodeProblem) bool { return p.NeedsRestart }) {
+	if got := n.Reporter.Problems(); !slices.ContainsFunc(got, func(p health.Problem) bool { return p.NeedsRestart }) {
 		t.Errorf("with %s FAILED, none of %+v needs a restart", path, got)
 	}
 	if err := n.Actors.RestartActor(path); err != nil {

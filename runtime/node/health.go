@@ -14,7 +14,7 @@ import (
 // monitorHealth has the actors checked while no watchdog does that. It is no actor, so that the
 // failure of any actor is reported.
 func (r *reporter) monitorHealth() (stop func()) {
-	report := func(found []health.NodeProblem) {
+	report := func(found []health.Problem) {
 		if b := r.cluster.Broker(); b != nil {
 			b.Watchdog.ReportActors(found)
 		}
@@ -22,28 +22,27 @@ func (r *reporter) monitorHealth() (stop func()) {
 	return startLoop(r.env.Log, "health monitor", func(done <-chan struct{}) { r.env.tree.Monitor(done, report) })
 }
 
-// problems are what is wrong with this node.
-func (r *reporter) problems() []health.NodeProblem {
+// Problems returns the problems of Status, without a fence. Unlike Status it does not touch the disk.
+func (r *reporter) Problems() []health.Problem {
 	if b := r.cluster.Broker(); b != nil {
-		return b.Watchdog.Problems(b.Catalog.Node())
+		return shownProblems(b.Watchdog.Problems(b.Catalog.Node()))
 	}
-	return append(broker.ActorProblems(r.env.tree.Problems()), broker.StoreProblems(r.env.store)...)
+	return shownProblems(append(broker.ActorProblems(r.env.tree.Problems()), broker.StoreProblems(r.env.store)...))
 }
 
-// Problems returns the problems of Status, without a fence. Unlike Status it does not touch the disk.
-func (r *reporter) Problems() []admin.NodeProblem { return nodeProblems(r.problems()) }
-
-// nodeProblems takes the problems of one node.
-func nodeProblems(problems []health.NodeProblem) (list []admin.NodeProblem) {
+// shownProblems prepares the problems of one node for the admin API.
+func shownProblems(reported []health.Problem) (shown []health.Problem) {
 	// Actors hang on a slow disk after a restart too, and a damaged store does not open again.
-	futile := slices.ContainsFunc(problems, health.NodeProblem.OfStorage)
-	for _, p := range problems {
-		list = append(list, admin.NodeProblem{
-			Cause: p.Cause, Text: problemText(p), Blocks: p.Unready, Actor: p.Actor, Subject: p.Subject,
-			Background: p.Background, NeedsRestart: p.NeedsRestart && !futile,
-		})
+	futile := slices.ContainsFunc(reported, health.Problem.OfStorage)
+	for _, p := range reported {
+		p.Reason = topologies.Redact(p.Reason) // it may quote a secret that its node does not know
+		if p.More > 0 {
+			p.Reason += fmt.Sprintf(" (and %d more)", p.More)
+		}
+		p.NeedsRestart = p.NeedsRestart && !futile
+		shown = append(shown, p)
 	}
-	return list
+	return shown
 }
 
 // diskWarnings names the data disks that are full.
@@ -77,19 +76,11 @@ func (r *reporter) drainWarnings() []admin.Reason {
 }
 
 // firstFailed describes a FAILED actor that makes the node unready; "" if there is none.
-func firstFailed(problems []health.NodeProblem) string {
-	for _, p := range problems {
-		if p.Failed && p.Unready {
-			return problemText(p)
+func firstFailed(shown []health.Problem) string {
+	for _, p := range shown {
+		if p.Failed && p.Blocks {
+			return p.Reason
 		}
 	}
 	return ""
-}
-
-func problemText(p health.NodeProblem) string {
-	text := topologies.Redact(p.Text) // it may quote a secret that its node does not know
-	if p.More > 0 {
-		text += fmt.Sprintf(" (and %d more)", p.More)
-	}
-	return text
 }

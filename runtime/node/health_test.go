@@ -8,22 +8,22 @@ import (
 )
 
 func TestARestartHelpsOnlyAnActorThatCannotRecoverOnASoundStore(t *testing.T) {
-	hung := health.NodeProblem{Actor: "broker/controller", Cause: health.ActorDown, NeedsRestart: true}
+	hung := health.Problem{Actor: "broker/controller", Cause: health.ActorDown, NeedsRestart: true}
 	for _, c := range []struct {
-		actor  health.NodeProblem
+		actor  health.Problem
 		beside string
 		helps  bool
 	}{
 		{hung, "broken_link", true},
 		{hung, "slow_disk", false},
 		{hung, "damaged_store", false},
-		{health.NodeProblem{Actor: "broker/controller", Cause: health.ActorDown}, "", false},
-		{health.NodeProblem{Actor: "tier", Cause: health.Stalled}, "", false},
-		{health.NodeProblem{Actor: "agent/a/sink/k", Cause: health.ActorDown, NeedsRestart: true}, "", false},
-		{health.NodeProblem{Actor: "agent/a/sink/k", Cause: health.ActorDown, Failed: true, NeedsRestart: true}, "", true},
+		{health.Problem{Actor: "broker/controller", Cause: health.ActorDown}, "", false},
+		{health.Problem{Actor: "tier", Cause: health.Stalled}, "", false},
+		{health.Problem{Actor: "agent/a/sink/k", Cause: health.ActorDown, NeedsRestart: true}, "", false},
+		{health.Problem{Actor: "agent/a/sink/k", Cause: health.ActorDown, Failed: true, NeedsRestart: true}, "", true},
 	} {
-		problems := append(broker.ActorProblems([]health.NodeProblem{c.actor}), health.NodeProblem{Cause: c.beside})
-		if got := nodeProblems(problems)[0].NeedsRestart; got != c.helps {
+		problems := append(broker.ActorProblems([]health.Problem{c.actor}), health.Problem{Cause: c.beside})
+		if got := shownProblems(problems)[0].NeedsRestart; got != c.helps {
 			t.Errorf("%+v beside %q: a restart helps: %v, want %v", c.actor, c.beside, got, c.helps)
 		}
 	}

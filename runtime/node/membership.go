@@ -292,7 +292,7 @@ func (m *membership) fenceError() error {
 func (m *membership) reportFence(s *admin.Status) {
 	switch f := m.fence(); {
 	case f.RefusesWrites():
-		s.Problems = append(s.Problems, admin.NodeProblem{Cause: health.ClusterFenced, Text: f.String(), Blocks: true})
+		s.Problems = append(s.Problems, health.Problem{Cause: health.ClusterFenced, Reason: f.String(), Blocks: true})
 	case f.Set():
 		s.Warnings = append(s.Warnings, admin.Reason{Part: "node", State: agent.Running, Reason: f.String()})
 	}

@@ -89,8 +89,8 @@ func (r *reporter) statusWith(kafka *admin.KafkaStatus) admin.Status {
 	s.Store.FreeBytes, s.Store.Badger = stats.Free, admin.Badger(stats.Badger)
 	s.Store.Packing = admin.Packing(stats.Packing)
 	s.Waiting, s.Fenced = r.cluster.waitsFor(), r.cluster.fencedOff()
-	problems := r.problems()
-	s.Problems, s.Failed = nodeProblems(problems), firstFailed(problems)
+	s.Problems = r.Problems()
+	s.Failed = firstFailed(s.Problems)
 	s.Kafka, s.Audit = kafka, r.security.auditStatus()
 	if s.Kafka != nil {
 		s.Kafka.MissingACLs = r.kafka.agentAccess.missingACLs(r.agents.Agent)

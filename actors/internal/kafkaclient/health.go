@@ -115,6 +115,14 @@ type SkipReporter interface {
 	Skipped() string
 }
 
+// SkipProblem names the records that r had to skip; nil if there are none.
+func SkipProblem(r SkipReporter) *health.Problem {
+	if skipped := r.Skipped(); skipped != "" {
+		return &health.Problem{Reason: skipped}
+	}
+	return nil
+}
+
 // Skipped describes the latest records that were deleted or broken, and so not delivered; "" if none were.
 func (c *Consumer) Skipped() string {
 	c.health.mu.Lock()

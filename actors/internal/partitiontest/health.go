@@ -15,7 +15,7 @@ func AwaitStall(t testing.TB, tree *supervise.Tree, want string) {
 	for began := time.Now(); ; time.Sleep(time.Millisecond) {
 		var got string
 		for _, p := range tree.Check() {
-			got += p.Text + "\n"
+			got += p.Reason + "\n"
 		}
 		if got == want || want != "" && strings.Contains(got, "is stalled "+want) {
 			return

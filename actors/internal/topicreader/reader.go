@@ -24,6 +24,7 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/checkpoint"
 	"github.com/sluicehq/sluice/actors/internal/recordfield"
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/health"
 	"github.com/sluicehq/sluice/internal/kafka/fetchguard"
 	"github.com/sluicehq/sluice/internal/pipeline/topicpattern"
 )
@@ -69,11 +70,10 @@ type Reader struct {
 
 // Stats describe a Reader at one moment.
 type Stats struct {
-	Lag             int64 // offsets between the committed positions and the partitions' ends
-	Delivered, Dead int64 // committed records
-	Problem         string
-	ProblemSince    time.Time
-	Skipped         string // the latest records that were deleted or broken, and so not delivered
+	Lag             int64           // offsets between the committed positions and the partitions' ends
+	Delivered, Dead int64           // committed records
+	Problem         *health.Problem // why the topic cannot be read; nil if it can
+	Skipped         string          // the latest records that were deleted or broken, and so not delivered
 }
 
 // New prepares a Reader. It does not connect.
@@ -109,14 +109,7 @@ func (r *Reader) update(change func(*Stats)) {
 
 // report records why the topic cannot be read; nil clears it.
 func (r *Reader) report(err error) {
-	r.update(func(s *Stats) {
-		if s.Problem == "" {
-			s.ProblemSince = time.Now()
-		}
-		if s.Problem = ""; err != nil {
-			s.Problem = err.Error()
-		}
-	})
+	r.update(func(s *Stats) { s.Problem = health.After(s.Problem, err, time.Now()) })
 }
 
 // fencedPause is how long a fenced Reader opens no Session. A node that was paused or

@@ -206,8 +206,8 @@ func TestADamagedStateTopicIsRefused(t *testing.T) {
 			c.open(c.node())
 			c.check(damage(c))
 			r := c.node()
-			if _, err := r.Open(c.ctx, c.ctx); err == nil || !strings.Contains(r.Stats().Problem, want) {
-				t.Errorf("Open: %v; problem %q", err, r.Stats().Problem)
+			if _, err := r.Open(c.ctx, c.ctx); err == nil || r.Stats().Problem == nil || !strings.Contains(r.Stats().Problem.Reason, want) {
+				t.Errorf("Open: %v; problem %+v", err, r.Stats().Problem)
 			}
 		})
 	}

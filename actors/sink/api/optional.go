@@ -8,6 +8,7 @@ import (
 )
 
 // Problem is why a sink cannot deliver (Reason, a string), and since when (Since, a time.Time).
+// Its other fields are the node's, and are ignored here.
 type Problem = health.Problem
 
 // ProblemReporter is a Sink that knows of a problem before or during a delivery,

@@ -10,6 +10,7 @@ import (
 )
 
 // Problem is why a source cannot do its work (Reason, a string), and since when (Since, a time.Time).
+// Its other fields are the node's, and are ignored here.
 type Problem = health.Problem
 
 // ProblemReporter is a Source whose Run keeps retrying while it cannot read. The

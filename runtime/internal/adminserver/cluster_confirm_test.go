@@ -4,13 +4,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/internal/health"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
 
 func TestEveryNodeMustAgreeThatTheNextMayStop(t *testing.T) {
 	sick := func(node int32, actor string) []admin.ClusterNode {
-		return []admin.ClusterNode{{Number: node, Reached: true, Problems: []admin.NodeProblem{{Actor: actor, Text: "is stuck"}}}}
+		return []admin.ClusterNode{{Number: node, Reached: true, Problems: []health.Problem{{Actor: actor, Reason: "is stuck"}}}}
 	}
 	for _, c := range []struct {
 		view admin.ClusterStatus

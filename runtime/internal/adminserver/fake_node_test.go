@@ -5,6 +5,7 @@ import (
 	"log/slog"
 
 	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/internal/health"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/faults"
 	"github.com/sluicehq/sluice/runtime/internal/nodestats"
@@ -33,9 +34,9 @@ func NewFor(n FakeNode, o Options) *Server {
 
 type fakeReporter struct {
 	FakeNode
-	problems []admin.NodeProblem
+	problems []health.Problem
 }
 
-func (r fakeReporter) BriefStatus() admin.Status     { return r.Status() }
-func (fakeReporter) Details() nodestats.Details      { return nodestats.Details{} }
-func (r fakeReporter) Problems() []admin.NodeProblem { return r.problems }
+func (r fakeReporter) BriefStatus() admin.Status  { return r.Status() }
+func (fakeReporter) Details() nodestats.Details   { return nodestats.Details{} }
+func (r fakeReporter) Problems() []health.Problem { return r.problems }

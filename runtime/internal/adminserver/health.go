@@ -14,8 +14,8 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/security/httpauth"
 )
 
-func needsRestart(problems []admin.NodeProblem) bool {
-	return slices.ContainsFunc(problems, func(p admin.NodeProblem) bool { return p.NeedsRestart })
+func needsRestart(problems []health.Problem) bool {
+	return slices.ContainsFunc(problems, func(p health.Problem) bool { return p.NeedsRestart })
 }
 
 // livez fails only if a restart would help.
@@ -61,9 +61,9 @@ func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
 
 var nodeUnhealthy = desc("sluice_node_unhealthy", "1 while this cause keeps the node from doing its work: slow_disk, slow_data_disk, offline_disk, actor_down, actor_crash_loop, stalled, damaged_replica, damaged_store, cluster_fenced, broken_link, other_cluster.", "node", "cause")
 
-func (m meter) problems(node string, list []admin.NodeProblem) {
+func (m meter) problems(node string, list []health.Problem) {
 	for _, cause := range health.Causes {
-		m.gauge(nodeUnhealthy, truth(slices.ContainsFunc(list, func(p admin.NodeProblem) bool { return p.Cause == cause })), node, cause)
+		m.gauge(nodeUnhealthy, truth(slices.ContainsFunc(list, func(p health.Problem) bool { return p.Cause == cause })), node, cause)
 	}
 }
 
@@ -92,7 +92,7 @@ func (p *brokerProbe) check() error {
 	// Of all reasons, only these are the broker's. With a full disk it still serves
 	// the reads and deletions that free space, and under a fence what it takes to lift that.
 	s := p.status()
-	s.Problems = slices.DeleteFunc(slices.Clone(s.Problems), func(p admin.NodeProblem) bool { return p.Cause == health.ClusterFenced })
+	s.Problems = slices.DeleteFunc(slices.Clone(s.Problems), func(p health.Problem) bool { return p.Cause == health.ClusterFenced })
 	own := admin.Status{Draining: s.Draining, Waiting: s.Waiting, Fenced: s.Fenced, Failed: s.Failed, Problems: s.Problems, Store: admin.StoreStatus{Writable: true}}
 	for _, r := range own.Reasons() {
 		if r.Blocks {

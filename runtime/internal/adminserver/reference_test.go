@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/internal/health"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
@@ -50,13 +51,16 @@ type (
 		Changes []topologies.Change `json:"changes"`
 		Edits   []topologies.Edit   `json:"edits,omitempty"`
 	}
-	agentStatus agent.Status // only for a name of its own
+	// These are here only for names of their own.
+	agentStatus agent.Status
+	nodeProblem health.Problem
 )
 
 var standIns = map[reflect.Type]reflect.Type{
 	reflect.TypeFor[topologies.Fault](): reflect.TypeFor[fault](),
 	reflect.TypeFor[topologies.Plan]():  reflect.TypeFor[plan](),
 	reflect.TypeFor[agent.Status]():     reflect.TypeFor[agentStatus](),
+	reflect.TypeFor[health.Problem]():   reflect.TypeFor[nodeProblem](),
 	reflect.TypeFor[deploy.File]():      reflect.TypeFor[file](),
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/tap"
+	"github.com/sluicehq/sluice/internal/health"
 	"github.com/sluicehq/sluice/internal/socketpath"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/admin"
@@ -54,7 +55,7 @@ type Reporter interface {
 	// Traffic is what the node exchanges with others. It may ask them, until ctx ends.
 	Traffic(ctx context.Context) nodestats.Traffic
 	// Problems are for /livez, and must not wait for the disk.
-	Problems() []admin.NodeProblem
+	Problems() []health.Problem
 }
 
 // Actors shows and disturbs a node's supervision tree.

@@ -116,7 +116,7 @@ func (s *Service) Status(ctx context.Context, name string) (status linkapi.LinkS
 const fetcherActor, syncActor = "link-fetcher", "link-sync"
 
 // problemsOn are those of a node's problems that concern a link.
-func (s *Service) problemsOn(node int32, link string) (list []health.NodeProblem) {
+func (s *Service) problemsOn(node int32, link string) (list []health.Problem) {
 	for _, p := range s.Broker().Watchdog.Problems(node) {
 		if p.Subject == session.SubjectOf(link) || p.Subject == "" && (p.Actor == fetcherActor || p.Actor == syncActor) {
 			list = append(list, p)
@@ -131,10 +131,10 @@ func (s *Service) addHealth(f *finding.Findings, link string) {
 	for _, node := range s.node.View().Brokers {
 		for _, p := range s.problemsOn(node.Node, link) {
 			// The link's state tells of a pause, and is more recent.
-			if p.Subject != "" && (explained || strings.HasSuffix(p.Text, syncer.ErrPaused.Error())) {
+			if p.Subject != "" && (explained || strings.HasSuffix(p.Reason, syncer.ErrPaused.Error())) {
 				continue
 			}
-			f.Problems = append(f.Problems, finding.Problem{Topic: "", Text: fmt.Sprintf("on node %d, %s", brokerid.Of(node.Node), p.Text)})
+			f.Problems = append(f.Problems, finding.Problem{Topic: "", Text: fmt.Sprintf("on node %d, %s", brokerid.Of(node.Node), p.Reason)})
 		}
 	}
 }

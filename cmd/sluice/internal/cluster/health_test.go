@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicehq/sluice/internal/health"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -62,7 +63,7 @@ func TestAHealthWaitThatBeganBeforeTheNodeGivesItsReason(t *testing.T) {
 
 func TestHealthPrintsEveryProblemAndFailsOnlyForThoseOfItsQuestion(t *testing.T) {
 	status := admin.ClusterStatus{ID: "c", Nodes: []admin.ClusterNode{
-		{Name: "n1", State: "draining", Reached: true, Problems: []admin.NodeProblem{{Cause: "stalled", Actor: "link-sync", Text: "paused"}}},
+		{Name: "n1", State: "draining", Reached: true, Problems: []health.Problem{{Cause: "stalled", Actor: "link-sync", Reason: "paused"}}},
 	}}
 	mux := http.NewServeMux()
 	mux.HandleFunc("/api/v1/cluster", func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(status) })
