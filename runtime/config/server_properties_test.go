@@ -110,10 +110,10 @@ func TestAServerPropertiesYieldsToOtherConfigsAndNamesItsLines(t *testing.T) {
 	if from := origins["num-partitions"].From; !strings.HasSuffix(from, "s.properties:4") {
 		t.Errorf("num-partitions comes from %s, want line 4", from)
 	}
-	remarks := strings.Join(n.ServerProperties.Warnings(), "\n")
+	warnings := strings.Join(n.ServerProperties.Warnings(), "\n")
 	for _, want := range []string{"no effect here: num.io.threads, metric.reporters, ssl.keystore.location", "unclean.leader.election.enable is always false", `did you mean "log.retention.hours"`} {
-		if !strings.Contains(remarks, want) || strings.Count(remarks, "num.io.threads") != 1 {
-			t.Errorf("the remarks lack %q, or repeat a key:\n%s", want, remarks)
+		if !strings.Contains(warnings, want) || strings.Count(warnings, "num.io.threads") != 1 {
+			t.Errorf("the warnings lack %q, or repeat a key:\n%s", want, warnings)
 		}
 	}
 }

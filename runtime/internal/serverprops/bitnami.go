@@ -108,15 +108,15 @@ func (b *bitnami) apply() {
 	if _, listens := b.protocols()["CONTROLLER"]; listens {
 		b.fill("controller.listener.names", "CONTROLLER", b.property("listeners").Pos.File)
 	}
-	for _, part := range []struct {
+	for _, feature := range []struct {
 		name, variables string
 		kind            func(security.Protocol) bool
 		apply           func()
 	}{{"TLS", bitnamiTLS, security.Protocol.TLS, b.tls}, {"SASL", bitnamiLogins, security.Protocol.SASL, b.sasl}} {
-		if b.uses(part.kind) {
-			part.apply()
+		if b.uses(feature.kind) {
+			feature.apply()
 		} else {
-			b.unused(part.variables, "no listener uses "+part.name)
+			b.unused(feature.variables, "no listener uses "+feature.name)
 		}
 	}
 }

@@ -106,7 +106,7 @@ func readOldBroker(path string) (*oldBroker, error) {
 	if b.id, err = strconv.Atoi(text); err != nil || b.id < -1 {
 		return nil, fmt.Errorf("%s: broker.id is a number from -1 up, not %q", path, text)
 	}
-	t := quiet(b.values)
+	t := unreported(b.values)
 	t.File = path
 	if b.endpoints, _ = t.listeners(); t.Err() != nil {
 		return nil, t.Err()

@@ -75,7 +75,7 @@ func (v *variables) applyDebezium(environ map[string]string) {
 
 // advertiseAsDebezium tells clients the container's IP address, unless a variable names a host.
 func (v *variables) advertiseAsDebezium() {
-	listeners, _ := quiet(map[string]string{"listeners": v.get("listeners")}).listenerList("listeners")
+	listeners, _ := unreported(map[string]string{"listeners": v.get("listeners")}).listenerList("listeners")
 	own, listens := find(listeners, "PLAINTEXT")
 	if !listens || v.get("advertised.listeners") != "" {
 		return

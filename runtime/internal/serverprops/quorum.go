@@ -61,7 +61,7 @@ type voter struct {
 	address
 }
 
-// member is this node as a part of its quorum.
+// member is this node as its quorum knows it.
 type member struct {
 	endpoints
 	id                     int32

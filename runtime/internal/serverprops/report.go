@@ -8,7 +8,7 @@ import (
 	"github.com/sluicehq/sluice/topologies"
 )
 
-// Codes of the faults; sluice explain describes each.
+// Codes of the errors and warnings; sluice explain describes each.
 const (
 	codeInvalid     = "SL0401"
 	codeUnsupported = "SL0402"
@@ -85,7 +85,7 @@ func (r *Report) Line(key string) *Line {
 	return nil
 }
 
-// add records a fault of the line l, or of the whole file if l is nil.
+// add records an error or warning of the line l, or of the whole file if l is nil.
 func (r *Report) add(l *Line, verdict Verdict, code string, severity topologies.Severity, message, hint string) {
 	f := topologies.Fault{Code: code, Severity: severity, Pos: topologies.Pos{File: r.File}, Message: message, Hint: hint}
 	if l != nil {

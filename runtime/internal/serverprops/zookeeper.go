@@ -30,7 +30,7 @@ const (
 // voters. Its controller listener has the interface and the security of its inter-broker listener.
 func kraftProperties(values map[string]string, voters string) (added []flume.Property) {
 	add := func(key, value string) { added = append(added, flume.Property{Key: key, Value: value}) }
-	t := quiet(values)
+	t := unreported(values)
 	e, _ := t.listeners()
 	name := addedListener
 	for e.protocols[name] != "" {
@@ -69,8 +69,8 @@ func kraftProperties(values map[string]string, voters string) (added []flume.Pro
 	return added
 }
 
-// quiet is a translation of values whose report nobody reads.
-func quiet(values map[string]string) *translation {
+// unreported is a translation of values whose report nobody reads.
+func unreported(values map[string]string) *translation {
 	return &translation{Result: Result{Report: &Report{}, Settings: map[string]Setting{}}, values: maps.Clone(values)}
 }
 
