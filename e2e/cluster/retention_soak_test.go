@@ -76,7 +76,7 @@ func TestFiveGigabytesPassThroughAVolumeOfOne(t *testing.T) {
 	c.StartAll()
 
 	const lineBytes = 1000
-	conn, line := deployDrain(c, "soak", "{type: file}"), append(harness.ValueOf("event ", lineBytes-1), '\n')
+	conn, line := deployNullAgent(c, "soak", "{type: file}"), append(harness.ValueOf("event ", lineBytes-1), '\n')
 	channel := &soakLoad{name: "file channel", bytes: 1_200_000_000, write: func(n int64) error {
 		if err := conn.SetWriteDeadline(time.Now().Add(harness.StillMax)); err != nil {
 			return err

@@ -51,9 +51,9 @@ func plainProducer(c *harness.Cluster, batchBytes int32) *kgo.Client {
 		kgo.ProducerBatchMaxBytes(batchBytes), kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 }
 
-// deployDrain deploys an agent that discards what it gets on the returned connection,
+// deployNullAgent deploys an agent that discards what it gets on the returned connection,
 // through a channel of the given definition.
-func deployDrain(c *harness.Cluster, name, channel string) net.Conn {
+func deployNullAgent(c *harness.Cluster, name, channel string) net.Conn {
 	c.T.Helper()
 	addr := harness.FreeAddr(c.T)
 	host, port, _ := net.SplitHostPort(addr)
@@ -142,7 +142,7 @@ func TestExpiredRecordsLeaveTheDisksOfAllReplicas(t *testing.T) {
 	c.Nodes[3].Start()
 
 	for name, channel := range map[string]string{"file": "{type: file}", "log": "{type: log, partitions: 1}"} {
-		conn, text := deployDrain(c, name, channel), "GONE-channel-"+name
+		conn, text := deployNullAgent(c, name, channel), "GONE-channel-"+name
 		texts = append(texts, text)
 		line := append(harness.ValueOf(text, 1000), '\n')
 		for _, lines := range []int{500, 1} {

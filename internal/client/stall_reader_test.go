@@ -13,7 +13,7 @@ import (
 
 func TestAServerWaitsForASlowClientButNotForATrickle(t *testing.T) {
 	const size = 1 << 20
-	for bytesPerSecond, cut := range map[int]bool{512: false, 128: true} {
+	for bytesPerSecond, timesOut := range map[int]bool{512: false, 128: true} {
 		synctest.Test(t, func(t *testing.T) {
 			client, server := net.Pipe()
 			go func() {
@@ -25,8 +25,8 @@ func TestAServerWaitsForASlowClientButNotForATrickle(t *testing.T) {
 				}
 			}()
 			_, err := io.ReadFull(stall.NewReader(server, server.SetReadDeadline), make([]byte, size))
-			if os.IsTimeout(err) != cut || !cut && err != nil {
-				t.Errorf("at %d bytes a second: got %v, want a timeout: %t", bytesPerSecond, err, cut)
+			if os.IsTimeout(err) != timesOut || !timesOut && err != nil {
+				t.Errorf("at %d bytes a second: got %v, want a timeout: %t", bytesPerSecond, err, timesOut)
 			}
 			_ = server.Close()
 			time.Sleep(time.Minute)

@@ -59,11 +59,11 @@ func (c *content) lose(from, to record.Offset) {
 	}
 }
 
-func cutShort(err error) bool { return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) }
+func isEOF(err error) bool { return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) }
 
 // asDamage makes the error of a read match ErrDamaged if o is truncated, and not only its download.
 func (f files) asDamage(ctx context.Context, o Extent, err error) error {
-	if cutShort(err) && !errors.Is(err, ErrDamaged) && f.isTruncated(ctx, o) {
+	if isEOF(err) && !errors.Is(err, ErrDamaged) && f.isTruncated(ctx, o) {
 		return fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	return err

@@ -22,7 +22,7 @@ func (r Reader) Scrub(from, to record.Offset) (covered Span, err error) {
 	}
 	switch {
 	case errors.Is(err, ErrDamaged):
-	case lost(err), cutShort(err):
+	case lost(err), isEOF(err):
 		err = fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	return covered, err

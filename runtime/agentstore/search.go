@@ -184,6 +184,7 @@ func isGone(path string) bool {
 }
 
 // lastUse is the time of a store's last start or stop, or of its last write if it was killed.
+// The file "witness" is its durability checkpoint.
 func lastUse(store string) time.Time { return lastWrite(store, "witness", "badger/*.mem") }
 
 // lastWrite is the newest time of the files in dir that match a pattern, or zero if there are none.

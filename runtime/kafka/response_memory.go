@@ -268,7 +268,7 @@ func (h *fetchHandler) answerShare(r *request, resp kmsg.Response) {
 	r.answerLate(reply)
 }
 
-// shareReply is an encoded ShareFetch response, cut where its records lie.
+// shareReply is an encoded ShareFetch response, split where its records lie.
 type shareReply struct {
 	encoded []byte
 	pieces  []piece

@@ -64,7 +64,7 @@ func TestMalformedBytesAreReplacedAndReported(t *testing.T) {
 	}
 }
 
-// Lines are cut before they are decoded.
+// Lines are split before they are decoded.
 func TestNoCharacterSwallowsANewline(t *testing.T) {
 	for _, name := range Names() {
 		c := mustLookup(t, name)

@@ -75,7 +75,7 @@ func (r *response) filterPartition(p partition, data []byte) (kept []byte, same 
 	for len(data) > atMagic {
 		size := sizeFrom + int(int32(binary.BigEndian.Uint32(data[atLength:])))
 		if size <= atMagic || size > len(data) {
-			break // brokers cut the last batch off
+			break // brokers truncate the last batch
 		}
 		batch, rest := data[:size], data[size:]
 		replacement, stop := r.check(p, batch, rest)

@@ -27,7 +27,7 @@ const (
 	giveUp      = 2 * time.Minute // on a request that is refused again and again
 )
 
-// split cuts text into n parts of about the same size, each of whole lines.
+// split divides text into n parts of about the same size, each of whole lines.
 func split(text []byte, n int) [][]byte {
 	var parts [][]byte
 	for left := n; left > 1 && len(text) > 0; left-- {

@@ -59,7 +59,7 @@ func (s *Sample) add(at *shape, v any) {
 			at.widen("json") // a double would round it
 		}
 	case string:
-		if t, _ := eventtime.ISO(v, time.UTC); datum.IsInstant(v) && t.Nanosecond()%1000 == 0 { // a schema in the settings would cut the rest
+		if t, _ := eventtime.ISO(v, time.UTC); datum.IsInstant(v) && t.Nanosecond()%1000 == 0 { // a schema in the settings would drop the rest
 			at.widen("timestamp")
 		} else {
 			at.widen("string")

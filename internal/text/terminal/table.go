@@ -33,7 +33,7 @@ func (c Column) Width() int {
 // FitTable lays out a table in width columns, or in any number if width is 0. It returns the line
 // of titles and the lines of each row.
 //
-// Nothing is cut. If the table is too wide, the text of its last column wraps. If that is not
+// Nothing is truncated. If the table is too wide, the text of its last column wraps. If that is not
 // enough, columns other than the first move to lines of "TITLE: cell" below their rows. Only a
 // first cell or a single word can still exceed width.
 func FitTable(columns []Column, width int) (titles string, rows [][]string) {

@@ -16,7 +16,7 @@ const ReportPath = "/cluster/balance/report"
 
 const (
 	peerTimeout = 10 * time.Second
-	// windowMin is the shortest time to which a node that has just started cuts the others' rates.
+	// windowMin is the shortest window that all nodes measure over, even if one has just started.
 	windowMin = time.Minute
 )
 

@@ -52,7 +52,7 @@ func idsOf(agent string, ids topologies.IDs) (own topologies.IDs) {
 	return own
 }
 
-// ReleaseOf cuts the edge agents out of a definition as package deploy stores it.
+// ReleaseOf extracts the edge agents from a definition as package deploy stores it.
 func ReleaseOf(stored string) (r Release, err error) {
 	var s struct {
 		deploy.Definition

@@ -19,7 +19,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// Each delay is cut to the interval, if that is shorter.
+// Each delay is reduced to the interval, if that is shorter.
 const (
 	resumeDelay  = 10 * time.Second // leaves the disk to a starting node
 	recheckEvery = time.Minute      // for known damage

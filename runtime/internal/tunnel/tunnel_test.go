@@ -91,7 +91,7 @@ func TestBytesArriveOnceAndInOrderThoughSegmentsAreLostAndRepeated(t *testing.T)
 		go func() { _, _ = io.Copy(server, server) }()
 		got := make([]byte, len(sent))
 		if _, err := io.ReadFull(client, got); err != nil || !bytes.Equal(got, sent) || p.preamble != "hello" {
-			t.Fatalf("the echo differs, or the greeting %q: %v", p.preamble, err)
+			t.Fatalf("the echo differs, or the preamble %q: %v", p.preamble, err)
 		}
 	})
 }

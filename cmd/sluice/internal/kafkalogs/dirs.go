@@ -44,7 +44,7 @@ func (r *Replica) key() string    { return fmt.Sprint(r.Topic, " ", r.Index) }
 // MinEnd is an offset that the log has reached even if it is empty.
 func (r *Replica) MinEnd() int64 { return max(r.Start, r.segments[len(r.segments)-1].offset) }
 
-// readPairs reads the lines of a small file, each cut at its last separator. A missing file has none.
+// readPairs reads the lines of a small file, each split at its last separator. A missing file has none.
 func readPairs(path, separator string) (map[string]string, error) {
 	text, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -61,7 +61,7 @@ func (r toolRun) wrong() error {
 	return fmt.Errorf("%s, workload %s: %s", r.Tool, r.Workload, r.Verdict)
 }
 
-// result has no figures if the output was wrong, however fast it came.
+// result has no values if the output was wrong, however fast it came.
 func (r toolRun) result(round int) result {
 	v, gb := values{"wrong": 1}, float64(r.Bytes)/1e9
 	if r.OK {

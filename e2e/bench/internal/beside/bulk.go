@@ -121,7 +121,7 @@ func number(digits string) float64 {
 
 var toolSummary = regexp.MustCompile(`(\d+) records sent, ([\d.]+) records/sec.* (\d+) ms 50th.* (\d+) ms 99th`)
 
-// tool takes the figures of kafka-producer-perf-test. Its "MB" are MiB, so they are computed from its records.
+// tool takes the results of kafka-producer-perf-test. Its "MB" are MiB, so they are computed from its records.
 func (c *client) tool(ctx context.Context) error {
 	from, err := c.end(ctx)
 	if err != nil {

@@ -15,7 +15,7 @@ const (
 	chartWidth  = labelWidth + 4*cellWidth + margin
 	lineHeight  = 20
 	perDoubling = 22 // of a bar's length
-	doublings   = 3  // longer bars are cut
+	doublings   = 3  // longer bars are clipped
 )
 
 // chartStyle paints its own background, so the chart is readable when the page's theme differs from the system's.
@@ -96,7 +96,7 @@ func (c *canvas) outcome(o outcome, axis, y float64) {
 	end, from, to := x(o.ratio.Median), x(o.ratio.Min), x(o.ratio.Max)
 	c.bar(axis, end, y, [...]string{kafkaName, "neither", sluiceName}[o.wins()+1])
 	c.line(from, y, to, y, "range")
-	// The figure stands on the side that the bar leaves free.
+	// The number stands on the side that the bar leaves free.
 	if end >= axis {
 		c.text(max(min(axis, from, to), axis-2*perDoubling)-4, y, "", "end", formatNumber(o.ratio.Median))
 	} else {

@@ -98,7 +98,7 @@ func (r report) summary() string {
 	return b.String()
 }
 
-// table has three columns for each key, and a line for each pair with a figure. It is empty without any.
+// table has three columns for each key, and a line for each pair with a value. It is empty without any.
 func table(s section, keys []string, pairs []pair) string {
 	head, lines := "\n| workload |", ""
 	for _, key := range keys {

@@ -32,7 +32,7 @@ const (
 	jetStreamName = "JetStream"
 )
 
-// values are the figures of one run, by the key of their measure.
+// values are the measurements of one run, by the key of their measure.
 type values map[string]float64
 
 // result is a line of runsFile. Round 0 does not count.
@@ -207,7 +207,7 @@ func (o outcome) wins() int {
 	return -int(o.better)
 }
 
-// warnings say why the row's figures deserve less trust.
+// warnings say why the row's results deserve less trust.
 func (p pair) warnings() (list []string) {
 	of := func(runs []values, key string) measure.Spread {
 		return measure.SpreadOf(runs, func(v values) float64 { return v[key] })

@@ -98,7 +98,7 @@ func (r *soakRun) run(ctx context.Context) error {
 	return errors.Join(os.WriteFile(filepath.Join(r.dir, summaryFile), []byte(table), 0o644), soakVerdict(minutes, after-before))
 }
 
-// load runs both topics' producers, and returns the figures of each minute. Errors cancel ctx.
+// load runs both topics' producers, and returns the values of each minute. Errors cancel ctx.
 func (r *soakRun) load(ctx context.Context, quiet *client) (minutes []values) {
 	c := &r.client
 	r.meter.emptyFree = freeBytes(c.Dir)

@@ -337,7 +337,7 @@ func (l *Link) serve(ctx context.Context, c *conn, host Host, proceed func() boo
 	return ctx.Err()
 }
 
-// fit cuts a report down to the limits, keeping errors before warnings and totals before details.
+// fit shrinks a report to the limits, keeping errors before warnings and totals before details.
 func fit(r fleet.Report) fleet.Report {
 	var problems []admin.HostProblem
 	for _, isError := range []bool{true, false} {

@@ -112,7 +112,7 @@ func (g graph) entries() []entry {
 		if c.Kind.Category == kinds.Channel {
 			e = entry{"topic", c.topic(), s}
 		}
-		if g.fedBySink(s) {
+		if g.followsSink(s) {
 			later = append(later, e)
 		} else {
 			first = append(first, e)
@@ -126,14 +126,14 @@ func (g graph) entries() []entry {
 	return append(first, later...)
 }
 
-func (g graph) fedBySink(s *standin.Source) bool {
+func (g graph) followsSink(s *standin.Source) bool {
 	return slices.ContainsFunc(g.Sinks, func(sink *standin.Sink) bool { return slices.Contains(sink.Next, s) })
 }
 
 // otherSources names the first tier's entries besides chosen.
 func (g graph) otherSources(chosen entry) (names []string) {
 	for _, e := range g.entries() {
-		if e.source != nil && e.name != chosen.name && !g.fedBySink(e.source) {
+		if e.source != nil && e.name != chosen.name && !g.followsSink(e.source) {
 			names = append(names, e.key+" "+e.name)
 		}
 	}

@@ -74,7 +74,7 @@ func (g graph) enter(o *outcome, c component, a arrival, hops int) (ends []arriv
 		return nil
 	}
 	if c.Kind.Category == kinds.Channel {
-		return g.drain(o, c, a, hops)
+		return g.deliver(o, c, a, hops)
 	}
 	a.Headers = withSourceHeaders(c, a.Headers)
 	// A syslog source can keep its message's header in the body.
@@ -98,7 +98,7 @@ func (g graph) enter(o *outcome, c component, a arrival, hops int) (ends []arriv
 	}
 	for _, name := range channels {
 		if channel, ok := named(c.agent, c.agent.Channels, name); ok {
-			ends = append(ends, g.drain(o, channel, a, hops)...)
+			ends = append(ends, g.deliver(o, channel, a, hops)...)
 		}
 	}
 	if shared {
@@ -107,7 +107,7 @@ func (g graph) enter(o *outcome, c component, a arrival, hops int) (ends []arriv
 	return ends
 }
 
-func (g graph) drain(o *outcome, channel component, a arrival, hops int) (ends []arrival) {
+func (g graph) deliver(o *outcome, channel component, a arrival, hops int) (ends []arrival) {
 	if channel.Kind.Has(kinds.InMemory) {
 		o.volatile = append(o.volatile, g.name(channel))
 	}

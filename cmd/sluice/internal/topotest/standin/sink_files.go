@@ -15,7 +15,7 @@ var (
 	s3Keys = regexp.MustCompile(`^((?i:s3[an]?)://)[^/@:]*:[^@]*@`)
 )
 
-// splitStore cuts a Hadoop path into its store, without credentials, and the path there.
+// splitStore splits a Hadoop path into its store, without credentials, and the path there.
 func splitStore(text string) (store, dir string) {
 	text = s3Keys.ReplaceAllString(strings.TrimSpace(text), "$1")
 	m := storeURL.FindStringSubmatch(text)

@@ -57,9 +57,9 @@ func New(actors []ActorRow) *Tree {
 	find = func(path string) *node {
 		n := byPath[path]
 		if n == nil {
-			cut := strings.LastIndexByte(path, '/')
+			slash := strings.LastIndexByte(path, '/')
 			parent := find(parentOf(path))
-			n = &node{ActorRow: ActorRow{Path: path, Name: path[cut+1:], Depth: parent.Depth + 1}}
+			n = &node{ActorRow: ActorRow{Path: path, Name: path[slash+1:], Depth: parent.Depth + 1}}
 			byPath[path], parent.children = n, append(parent.children, n)
 		}
 		return n
