@@ -74,7 +74,7 @@ func TestTopicsAreToldOfWhereAPartitionHasNoLeader(t *testing.T) {
 			t.Errorf("sluice %s: got\n%s\nwant %q", line, &out, want)
 		}
 		if n := strings.Count(errs.String(), "without a leader"); strings.Contains(line, "group") && n != 1 {
-			t.Errorf("sluice %s: %d remarks, want one: %s", line, n, &errs)
+			t.Errorf("sluice %s: %d warnings, want one: %s", line, n, &errs)
 		}
 	}
 	offline.Store(true)

@@ -136,6 +136,14 @@ func (t Table) Check(name, value string) error {
 	return c.Check(value)
 }
 
+// CheckName says why the table has no config of this name, or nil.
+func (t Table) CheckName(name string) error {
+	if _, ok := t.Find(name); ok {
+		return nil
+	}
+	return t.Check(name, "")
+}
+
 // CheckAll says why the values cannot be set together, or nil. The first fault
 // by name is the one that is told.
 func (t Table) CheckAll(values map[string]string) error {

@@ -4,14 +4,75 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/internal/topic/offsetgap/gapquery"
 )
 
-// FetchOffsets returns the groups with their committed offsets, and the topics whose start
-// and end offsets Measure needs. A group whose offsets cannot be fetched goes to failed.
-func FetchOffsets(ctx context.Context, c *kadm.Client, described []Group, failed map[string]error) ([]Group, []string) {
+// Lags are groups with their lag in each partition.
+type Lags struct {
+	Groups     []Group
+	Leaderless []string // TOPIC:PARTITION, where the lag is unknown
+	GapsErr    error    // if set, the lags may count offsets without records
+}
+
+// MeasureGroups describes the groups named with their lag, share and streams groups only with
+// anyType. What cannot be told is in the error, and hides nothing else.
+func MeasureGroups(ctx context.Context, cl *kgo.Client, names []string, anyType bool) (lags Lags, err error) {
+	c := kadm.NewClient(cl)
+	described, failed := DescribeGroups(ctx, cl, names, anyType)
+	var topics []string
+	if lags.Groups, topics = fetchOffsets(ctx, c, described, failed); len(topics) == 0 {
+		return lags, GroupErrors(failed)
+	}
+	starts, startsErr := c.ListStartOffsets(ctx, topics...)
+	ends, endsErr := c.ListEndOffsets(ctx, topics...)
+	switch {
+	case !Leaderless(startsErr):
+		err = requestError("list offsets", startsErr)
+	case !Leaderless(endsErr):
+		err = requestError("list offsets", endsErr)
+	case cmp.Or(startsErr, endsErr) != nil:
+		ends, lags.Leaderless, err = withLeaderless(ctx, c, ends, topics)
+	}
+	gaps, gapsErr := gapquery.All(ctx, cl, ends)
+	lags.GapsErr = requestError("list offset gaps", gapsErr)
+	for i := range lags.Groups {
+		lags.Groups[i].measure(Bounds{Starts: starts, Ends: ends, Gaps: gaps})
+	}
+	return lags, errors.Join(GroupErrors(failed), err)
+}
+
+// withLeaderless adds the partitions to a list of ends that are not in it for want of
+// a leader, and names them.
+func withLeaderless(ctx context.Context, c *kadm.Client, ends kadm.ListedOffsets, topics []string) (kadm.ListedOffsets, []string, error) {
+	details, err := c.ListTopics(ctx, topics...)
+	if err != nil {
+		return ends, nil, requestError("list topics", err)
+	}
+	all, without := kadm.ListedOffsets{}, []string(nil)
+	for _, t := range details.Sorted() {
+		all[t.Topic] = map[int32]kadm.ListedOffset{}
+		maps.Copy(all[t.Topic], ends[t.Topic])
+		for _, p := range t.Partitions.Sorted() {
+			if _, told := ends.Lookup(t.Topic, p.Partition); !told {
+				all[t.Topic][p.Partition] = kadm.ListedOffset{Err: kerr.LeaderNotAvailable}
+				without = append(without, fmt.Sprintf("%s:%d", t.Topic, p.Partition))
+			}
+		}
+	}
+	return all, without, nil
+}
+
+// fetchOffsets returns the groups with their committed offsets, and the topics whose start
+// and end offsets measure needs. A group whose offsets cannot be fetched goes to failed.
+func fetchOffsets(ctx context.Context, c *kadm.Client, described []Group, failed map[string]error) ([]Group, []string) {
 	var consumers []string
 	for _, g := range described {
 		if g.Type != "share" {
@@ -62,9 +123,9 @@ func (g *Group) places() kadm.TopicsSet {
 	return all
 }
 
-// MeasureIn sets the lag of each partition of the group's topics, and the total. Without a
+// measure sets the lag of each partition of the group's topics, and the total. Without a
 // committed offset it counts from the start of the partition.
-func (g *Group) MeasureIn(b Bounds) {
+func (g *Group) measure(b Bounds) {
 	places := g.places()
 	for topic := range places {
 		for p := range b.Ends[topic] {

@@ -14,10 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 )
 
-// DescribeGroupsOfAnyType is DescribeGroups with share and streams groups. A member of a
+// describeStreamsGroups takes the streams groups out of those that were not found. A member of a
 // streams group is assigned the input partitions of its active tasks.
-func DescribeGroupsOfAnyType(ctx context.Context, cl *kgo.Client, names []string) (rows []Group, failed map[string]error) {
-	rows, failed = DescribeGroups(ctx, kadm.NewClient(cl), names, true)
+func describeStreamsGroups(ctx context.Context, cl *kgo.Client, failed map[string]error) (rows []Group) {
 	for name, err := range failed {
 		if !errors.Is(err, kerr.GroupIDNotFound) {
 			continue
@@ -30,8 +29,7 @@ func DescribeGroupsOfAnyType(ctx context.Context, cl *kgo.Client, names []string
 			failed[name] = err
 		}
 	}
-	slices.SortFunc(rows, func(a, b Group) int { return cmp.Compare(a.Name, b.Name) })
-	return rows, failed
+	return rows
 }
 
 func describeStreamsGroup(ctx context.Context, cl *kgo.Client, name string) (Group, error) {

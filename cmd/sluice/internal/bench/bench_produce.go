@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/kafka/kafkaadmin"
 	"github.com/sluicehq/sluice/internal/load/loadgen"
 	"github.com/sluicehq/sluice/internal/load/measure"
 	"github.com/sluicehq/sluice/topologies/clientprops"
@@ -61,9 +62,8 @@ func Produce(cmd *cobra.Command, broker *kafkaclient.BrokerFlags, form string, b
 	}
 	if made && !keep {
 		defer func() {
-			_ = broker.Asked(cmd, func(ctx context.Context, c *kadm.Client) error {
-				_, err := c.DeleteTopics(kafkaclient.ViaAnyBroker(ctx), b.Topic)
-				return err
+			_ = broker.Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
+				return kafkaadmin.FirstError(kafkaadmin.DeleteTopics(kafkaclient.ViaAnyBroker(ctx), cl, kafkaadmin.DefaultTimeout, b.Topic))
 			})
 		}()
 	}
@@ -83,21 +83,18 @@ type Producer struct {
 }
 
 func (b *Producer) create(cmd *cobra.Command, broker *kafkaclient.BrokerFlags) (made bool, err error) {
-	err = broker.Asked(cmd, func(ctx context.Context, c *kadm.Client) error {
+	err = broker.Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
 		// Asking first lets a user without the Create ACL use an existing topic.
-		if found, err := c.ListTopics(ctx, b.Topic); err == nil && found.Has(b.Topic) {
+		if found, err := kafkaadmin.ListTopics(ctx, kadm.NewClient(cl), b.Topic); err == nil && found.Has(b.Topic) {
 			return nil
 		}
-		answers, err := c.CreateTopics(kafkaclient.ViaAnyBroker(ctx), b.Partitions, -1, nil, b.Topic)
-		if err != nil {
-			return kafkaclient.Refusal("create topic "+b.Topic, err, "")
-		}
-		a, err := answers.On(b.Topic, func(a *kadm.CreateTopicResponse) error { return a.Err })
+		topic := kafkaadmin.NewTopic{Partitions: b.Partitions, Replicas: -1}
+		err := kafkaadmin.FirstError(kafkaadmin.CreateTopics(kafkaclient.ViaAnyBroker(ctx), cl, topic, kafkaadmin.DefaultTimeout, b.Topic))
 		if errors.Is(err, kerr.TopicAlreadyExists) {
 			return nil
 		}
 		made = err == nil
-		return kafkaclient.Refusal("create topic "+b.Topic, err, a.ErrMessage)
+		return kafkaclient.Refusal("create topic "+b.Topic, err, "")
 	})
 	return made, err
 }
@@ -142,14 +139,14 @@ func Consume(cmd *cobra.Command, broker *kafkaclient.BrokerFlags, form, topic st
 func benchConsume(cmd *cobra.Command, broker *kafkaclient.BrokerFlags, topic string) (rateRow, error) {
 	var total int64
 	err := broker.Asked(cmd, func(ctx context.Context, c *kadm.Client) error {
-		found, err := kafkaclient.Topics(ctx, c, topic)
+		found, err := kafkaadmin.DescribeTopics(ctx, c, topic)
 		if err == nil && found[0].OffsetsUnknown {
 			err = fmt.Errorf("some offsets of topic %s are unknown; see sluice topic describe %[1]s", topic)
 		}
 		if err == nil {
 			total = found[0].Records()
 		}
-		return err
+		return kafkaclient.Worded(err)
 	})
 	if err != nil || total == 0 {
 		if err == nil {

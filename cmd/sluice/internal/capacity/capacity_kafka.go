@@ -7,11 +7,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/kafka/kafkaadmin"
 	"github.com/sluicehq/sluice/internal/load/loadgen"
 	"github.com/sluicehq/sluice/internal/load/measure"
 	"github.com/sluicehq/sluice/internal/text/plural"
@@ -80,7 +80,8 @@ func (k *kafkaCapacity) start(ctx context.Context) error {
 	}
 	defer cl.Close()
 	for topic, partitions := range map[string]int{oneTopic: 1, brokTopic: k.partitions, clientName: k.partitions, wholeTopic: k.partitions} {
-		if _, err := kadm.NewClient(cl).CreateTopic(ctx, int32(partitions), 1, nil, topic); err != nil {
+		wanted := kafkaadmin.NewTopic{Partitions: int32(partitions), Replicas: 1}
+		if err := kafkaadmin.FirstError(kafkaadmin.CreateTopics(ctx, cl, wanted, kafkaadmin.DefaultTimeout, topic)); err != nil {
 			return kafkaclient.Refusal("create topic "+topic, err, "")
 		}
 	}

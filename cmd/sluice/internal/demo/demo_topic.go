@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/kafka/kafkaadmin"
 	"github.com/sluicehq/sluice/internal/load/checker"
 	"github.com/sluicehq/sluice/internal/load/gen"
 	"github.com/sluicehq/sluice/internal/load/loadgen"
@@ -59,11 +60,8 @@ func openTopic(ctx context.Context, seeds []string, replicas int) (*shopTopic, e
 		return nil, err
 	}
 	t := &shopTopic{seeds: seeds, admin: kadm.NewClient(cl), next: map[int32]int64{}}
-	answer, err := t.admin.CreateTopic(ctx, demoPartitions, int16(replicas), nil, demoTopic)
-	if err == nil {
-		err = answer.Err
-	}
-	if err != nil {
+	wanted := kafkaadmin.NewTopic{Partitions: demoPartitions, Replicas: int16(replicas)}
+	if err := kafkaadmin.FirstError(kafkaadmin.CreateTopics(ctx, cl, wanted, kafkaadmin.DefaultTimeout, demoTopic)); err != nil {
 		return nil, fmt.Errorf("create topic %s: %w", demoTopic, err)
 	}
 	for i := range demoConsumers {

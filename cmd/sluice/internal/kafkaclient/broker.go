@@ -1,5 +1,5 @@
-// Package kafkaclient does the work of the topic and group commands, as an ordinary
-// Kafka client.
+// Package kafkaclient connects the commands to Kafka, produces and consumes for them, and words
+// what kafkaadmin does for the topic and group commands.
 package kafkaclient
 
 import (
@@ -264,6 +264,9 @@ func Refusal(what string, err error, more string) error {
 	if err == nil {
 		return nil
 	}
+	if step, ok := errors.AsType[*kafkaadmin.RequestError](err); ok {
+		what, err = what+": "+step.What, step.Err
+	}
 	what = terminal.Escape(what)
 	if refused, ok := errors.AsType[*kafkaadmin.RefusedError](err); ok {
 		err, more = refused.Code, refused.Message
@@ -280,6 +283,21 @@ func Refusal(what string, err error, more string) error {
 		more = ke.Description
 	}
 	return fmt.Errorf("%s: %w: %s", what, errorName{ke}, terminal.Escape(strings.TrimSuffix(strings.TrimPrefix(more, ke.Message+": "), ".")))
+}
+
+// Worded words the errors of kafkaadmin's requests as Refusal does.
+func Worded(err error) error {
+	switch e := err.(type) { // what wraps one of them has its own words
+	case *kafkaadmin.RequestError:
+		return Refusal(e.What, e.Err, "")
+	case interface{ Unwrap() []error }:
+		var all []error
+		for _, one := range e.Unwrap() {
+			all = append(all, Worded(one))
+		}
+		return errors.Join(all...)
+	}
+	return err
 }
 
 // errorName is one of Kafka's errors without its description.

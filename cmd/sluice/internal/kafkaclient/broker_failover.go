@@ -16,6 +16,7 @@ import (
 
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/kafka/coordwait"
+	"github.com/sluicehq/sluice/internal/kafka/kafkaadmin"
 )
 
 // franz-go moves on quickly from a broker that refuses connections, but waits 20 s or more
@@ -27,8 +28,6 @@ const (
 	HandshakeMax = 2 * time.Second
 	shunFor      = 10 * time.Second       // a hung address is not dialed
 	seedGrace    = 100 * time.Millisecond // for the other bootstrap servers, after the first answer
-	// failoverMax covers the time a cluster takes to replace a dead broker in its metadata.
-	failoverMax = 3 * time.Second
 )
 
 var errHung = errors.New("the broker does not answer")
@@ -67,10 +66,7 @@ type failure struct {
 	shunned time.Time // not dialed until then
 }
 
-type (
-	anyBrokerKey struct{}
-	noRetryKey   struct{}
-)
+type anyBrokerKey struct{}
 
 // ViaAnyBroker marks requests for the controller. If it hangs they go to a broker that
 // answers, which forwards them.
@@ -109,7 +105,7 @@ func (f *failover) dial(ctx context.Context, network, address string) (net.Conn,
 	return c, nil
 }
 
-// failed returns err, marked as temporary during the first failoverMax of an outage.
+// failed returns err, marked as temporary during the first FailoverMax of an outage.
 // franz-go then looks up the new leader or coordinator, and otherwise fails the request.
 func (f *failover) failed(ctx context.Context, address string, err error) error {
 	var op *net.OpError
@@ -123,7 +119,7 @@ func (f *failover) failed(ctx context.Context, address string, err error) error 
 		is.since = time.Now()
 		f.failures[address] = is
 	}
-	if f.answered == "" || time.Since(is.since) > failoverMax || ctx.Value(noRetryKey{}) != nil {
+	if f.answered == "" || time.Since(is.since) > kafkaadmin.FailoverMax || kafkaadmin.Repeats(ctx) {
 		return err
 	}
 	marked := *op
@@ -182,23 +178,6 @@ func (c *watchedConn) Close() error {
 	return c.Conn.Close()
 }
 
-const relistEvery = 250 * time.Millisecond
-
-// FromAllBrokers repeats an idempotent request to several brokers, for failoverMax after
-// the first partial answer: a dead broker stays in the metadata for a moment, and franz-go
-// would only ask the same one again.
-func FromAllBrokers[T any](ctx context.Context, list func(context.Context) (T, error)) (T, error) {
-	ctx = context.WithValue(ctx, noRetryKey{}, true)
-	found, err := list(ctx)
-	var partial *kadm.ShardErrors
-	for end := time.Now().Add(failoverMax); errors.As(err, &partial) && time.Now().Before(end); found, err = list(ctx) {
-		if !backoff.Sleep(ctx, relistEvery) {
-			return found, err
-		}
-	}
-	return found, err
-}
-
 // committedOffsets fetches a group's offsets. A new Kafka cluster has no coordinator
 // until it has created its offsets topic, which outlasts franz-go's retries.
 func committedOffsets(ctx context.Context, c *kadm.Client, group string) (offsets kadm.OffsetResponses, err error) {
@@ -207,9 +186,4 @@ func committedOffsets(ctx context.Context, c *kadm.Client, group string) (offset
 		return err
 	})
 	return offsets, err
-}
-
-// listOffsets calls list for a command that needs every partition, waiting out an election.
-func listOffsets(ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error), topics []string) (kadm.ListedOffsets, error) {
-	return FromAllBrokers(ctx, func(ctx context.Context) (kadm.ListedOffsets, error) { return list(ctx, topics...) })
 }

@@ -10,12 +10,11 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/internal/kafka/nullable"
+	"github.com/sluicehq/sluice/internal/kafka/kafkaadmin"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
@@ -79,8 +78,8 @@ func firstController(ctx context.Context, cl *kgo.Client) (*Controllers, error) 
 		if err != nil {
 			return err
 		}
-		if err := kerr.ErrorForCode(response.ErrorCode); err != nil {
-			return Refusal("describe the cluster", err, nullable.OrEmpty(response.ErrorMessage))
+		if err := kafkaadmin.ErrorOf(response.ErrorCode, response.ErrorMessage); err != nil {
+			return Refusal("describe the cluster", err, "")
 		}
 		if response.EndpointType != controllerEndpoint { // version 0 has no type
 			return errors.New("it is not a controller listener; pass it as --bootstrap-server")

@@ -1,25 +1,21 @@
 package kafkaclient
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
-	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/internal/kafka/kafkaadmin"
 	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/internal/text/terminal"
-	"github.com/sluicehq/sluice/internal/topic/offsetgap/gapquery"
 )
 
 // Assignment is a set of partitions as Kafka's tool writes it: orders:0,1;other:2.
@@ -31,73 +27,14 @@ func Assignment(set kadm.TopicsSet) string {
 	return strings.Join(all, ";")
 }
 
-// Groups describes the groups named with where they stand. What cannot be told is
-// in the error and hides nothing else; warn is told of partitions without a leader.
+// Groups describes the groups named with their lag, and tells warn which lags are unknown or inexact.
 func Groups(ctx context.Context, cl *kgo.Client, warn io.Writer, names []string, anyType bool) ([]kafkaadmin.Group, error) {
-	c := kadm.NewClient(cl)
-	described, failed := describeGroups(ctx, cl, names, anyType)
-	rows, topics := kafkaadmin.FetchOffsets(ctx, c, described, failed)
-	errs := Refusals(failed)
-	if len(topics) > 0 {
-		starts, err := c.ListStartOffsets(ctx, topics...)
-		ends, err2 := c.ListEndOffsets(ctx, topics...)
-		switch {
-		case !Leaderless(err):
-			errs = append(errs, Refusal("list offsets", err, ""))
-		case !Leaderless(err2):
-			errs = append(errs, Refusal("list offsets", err2, ""))
-		case cmp.Or(err, err2) != nil:
-			if ends, err = withLeaderless(ctx, c, warn, ends, topics); err != nil {
-				errs = append(errs, Refusal("list topics", err, ""))
-			}
-		}
-		gaps, err := gapquery.All(ctx, cl, ends)
-		warnOfGaps(warn, err)
-		for i := range rows {
-			rows[i].MeasureIn(kafkaadmin.Bounds{Starts: starts, Ends: ends, Gaps: gaps})
-		}
+	lags, err := kafkaadmin.MeasureGroups(ctx, cl, names, anyType)
+	if len(lags.Leaderless) > 0 {
+		fmt.Fprintln(warn, "warning: lag is unknown for partitions without a leader:", strings.Join(lags.Leaderless, ", "))
 	}
-	return rows, errors.Join(errs...)
-}
-
-// describeGroups leaves out share and streams groups unless anyType is set, as kafka-consumer-groups does.
-func describeGroups(ctx context.Context, cl *kgo.Client, names []string, anyType bool) ([]kafkaadmin.Group, map[string]error) {
-	if anyType {
-		return kafkaadmin.DescribeGroupsOfAnyType(ctx, cl, names)
-	}
-	return kafkaadmin.DescribeGroups(ctx, kadm.NewClient(cl), names, false)
-}
-
-// withLeaderless adds the partitions to a list of ends that are not in it for want of
-// a leader, and says which these are.
-func withLeaderless(ctx context.Context, c *kadm.Client, warn io.Writer, ends kadm.ListedOffsets, topics []string) (kadm.ListedOffsets, error) {
-	details, err := c.ListTopics(ctx, topics...)
-	if err != nil {
-		return ends, err
-	}
-	all, without := kadm.ListedOffsets{}, []string(nil)
-	for _, t := range details.Sorted() {
-		all[t.Topic] = map[int32]kadm.ListedOffset{}
-		maps.Copy(all[t.Topic], ends[t.Topic])
-		for _, p := range t.Partitions.Sorted() {
-			if _, told := ends.Lookup(t.Topic, p.Partition); !told {
-				all[t.Topic][p.Partition] = kadm.ListedOffset{Err: kerr.LeaderNotAvailable}
-				without = append(without, fmt.Sprintf("%s:%d", t.Topic, p.Partition))
-			}
-		}
-	}
-	if len(without) > 0 {
-		fmt.Fprintln(warn, "warning: lag is unknown for partitions without a leader:", strings.Join(without, ", "))
-	}
-	return all, nil
-}
-
-// Refusals says of each group why it cannot be described.
-func Refusals(failed map[string]error) (errs []error) {
-	for _, name := range slices.Sorted(maps.Keys(failed)) {
-		errs = append(errs, Refusal("group "+name, failed[name], ""))
-	}
-	return errs
+	warnOfGaps(warn, lags.GapsErr)
+	return lags.Groups, Worded(err)
 }
 
 // PrintGroups prints the members, offsets and lag of the named groups.
@@ -154,4 +91,44 @@ func sumText(n int64, partial bool) string {
 		return "-"
 	}
 	return fmt.Sprint(n, "+")
+}
+
+// listLagTimeout bounds the extra requests of `group list`: a partition without a
+// leader must not hold up the list.
+const listLagTimeout = 5 * time.Second
+
+// groupWithLag is a row of `group list`. Lag is -1 when it is unknown for any partition.
+type groupWithLag struct {
+	kafkaadmin.ListedGroup
+	Lag int64
+}
+
+// withLag adds each group's total lag. A failure leaves lags unknown and is reported
+// on warn, because the list is still correct without them.
+func withLag(ctx context.Context, cl *kgo.Client, warn io.Writer, listed []kafkaadmin.ListedGroup) []groupWithLag {
+	ctx, cancel := context.WithTimeout(ctx, listLagTimeout)
+	defer cancel()
+	names := make([]string, len(listed))
+	for i, g := range listed {
+		names[i] = g.Group
+	}
+	described, err := Groups(ctx, cl, warn, names, true)
+	if err != nil {
+		_, _ = fmt.Fprintf(warn, "warning: the lag of some groups is unknown (%s); see sluice group describe NAME\n", cli.FirstLine(err.Error()))
+	}
+	lags := map[string]int64{}
+	for _, g := range described {
+		if !g.LagUnknown {
+			lags[g.Name] = g.Total
+		}
+	}
+	rows := make([]groupWithLag, len(listed))
+	for i, g := range listed {
+		lag, ok := lags[g.Group]
+		if !ok {
+			lag = -1
+		}
+		rows[i] = groupWithLag{g, lag}
+	}
+	return rows
 }

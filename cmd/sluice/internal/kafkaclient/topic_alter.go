@@ -10,9 +10,11 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/kafka/kafkaadmin"
 	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
@@ -23,62 +25,29 @@ func AlterTopics(cmd *cobra.Command, broker *BrokerFlags, form string, names, se
 	if err != nil {
 		return err
 	}
-	changes := alterations(values, unset)
-	if len(changes) == 0 {
+	change := kafkaadmin.ConfigChange{Kind: kmsg.ConfigResourceTypeTopic, Set: values, CheckName: configs.Topic.CheckName, DryRun: dry}
+	for _, name := range unset {
+		change.Unset = append(change.Unset, strings.TrimSpace(name))
+	}
+	if len(values)+len(unset) == 0 {
 		return &cli.UsageError{Err: fmt.Errorf("nothing to change; give --config name=value or --unset name")}
 	}
-	return broker.Asked(cmd, func(ctx context.Context, c *kadm.Client) error {
-		alter, done := c.AlterTopicConfigs, "altered"
+	return broker.Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
+		done := "altered"
 		if dry {
-			alter, done = c.ValidateAlterTopicConfigs, "would be altered"
+			done = "would be altered"
 		}
-		if err := checkUnset(ctx, c, names, unset); err != nil {
-			return Refusal("alter topics", kerr.InvalidConfig, err.Error())
-		}
-		answers, err := alter(ctx, changes, names...)
+		results, err := kafkaadmin.AlterConfigs(ctx, cl, change, names...)
 		if err != nil {
 			return Refusal("alter topics", err, "")
 		}
 		o := cli.Outcomes(cmd, form)
-		for _, a := range answers {
-			if a.Err != nil {
-				o.Failed(Refusal("alter topic "+a.Name, a.Err, a.ErrMessage))
-				continue
-			}
-			o.Did(map[string]any{"topic": a.Name}, "%s %s", a.Name, done)
+		for _, r := range succeeded(o, "alter topic", results) {
+			o.Did(map[string]any{"topic": r.Name}, "%s %s", r.Name, done)
 		}
 		WarnNoEffect(cmd.ErrOrStderr(), "topics", values)
 		return o.End()
 	})
-}
-
-// checkUnset finds a misspelt name, which Kafka's protocol lets pass. Another vendor's broker
-// may have configs that sluice does not know.
-func checkUnset(ctx context.Context, c *kadm.Client, topics, unset []string) error {
-	for _, name := range unset {
-		name = strings.TrimSpace(name)
-		if _, known := configs.Topic.Find(name); known {
-			continue
-		}
-		described, _ := c.DescribeTopicConfigs(ctx, topics...) // on an error, no topic has the config
-		if !slices.ContainsFunc(described, func(topic kadm.ResourceConfig) bool {
-			return slices.ContainsFunc(topic.Configs, func(c kadm.Config) bool { return c.Key == name })
-		}) {
-			return configs.Topic.Check(name, "")
-		}
-	}
-	return nil
-}
-
-func alterations(values map[string]*string, unset []string) []kadm.AlterConfig {
-	var changes []kadm.AlterConfig
-	for name, value := range values {
-		changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: value})
-	}
-	for _, name := range unset {
-		changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: strings.TrimSpace(name)})
-	}
-	return changes
 }
 
 // TrimTopic deletes the records below an offset, in one partition or (-1) in all.
@@ -91,22 +60,15 @@ func TrimTopic(cmd *cobra.Command, broker *BrokerFlags, form, topic string, part
 		return &cli.UsageError{Err: fmt.Errorf("topic trim permanently removes records; confirm with --yes")}
 	}
 	return broker.Asked(cmd, func(ctx context.Context, c *kadm.Client) error {
-		found, err := Topics(ctx, c, topic)
+		only := kafkaadmin.Selection{Topic: topic}
+		if partition >= 0 {
+			only.Partitions = []int32{partition}
+		}
+		partitions, err := kafkaadmin.Select(ctx, c, only)
 		if err != nil {
-			return err
+			return Worded(err)
 		}
-		offsets := kadm.Offsets{}
-		for _, p := range found[0].Partitions {
-			if partition < 0 || p.Partition == partition {
-				offsets.AddOffset(topic, p.Partition, at, -1)
-			}
-		}
-		if len(offsets) == 0 {
-			return fmt.Errorf("trim %s: it has no partition %d", topic, partition)
-		}
-		answers, err := FromAllBrokers(ctx, func(ctx context.Context) (kadm.DeleteRecordsResponses, error) {
-			return c.DeleteRecords(ctx, offsets)
-		})
+		answers, err := kafkaadmin.DeleteRecords(ctx, c, partitions, at)
 		if err != nil {
 			return Refusal("trim "+topic, err, "")
 		}
@@ -136,29 +98,26 @@ func trimOffset(s string) (int64, error) {
 
 // ScalePartitions changes the partition count of topic.
 func ScalePartitions(cmd *cobra.Command, broker *BrokerFlags, form, topic string, partitions int, dry bool) error {
-	return broker.Asked(cmd, func(ctx context.Context, c *kadm.Client) error {
-		before, err := Topics(ctx, c, topic)
+	return broker.Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
+		before, err := kafkaadmin.ListTopics(ctx, kadm.NewClient(cl), topic)
 		if err != nil {
-			return err
+			return Worded(err)
 		}
-		update, done := c.UpdatePartitions, "has"
+		done := "has"
 		if dry {
-			update, done = c.ValidateUpdatePartitions, "would have"
+			done = "would have"
 		}
-		answers, err := update(ViaAnyBroker(ctx), partitions, topic)
-		if err != nil {
+		scaling := kafkaadmin.Scaling{Topic: topic, Count: int32(partitions), DryRun: dry}
+		if err := kafkaadmin.ScaleTopic(ViaAnyBroker(ctx), cl, scaling, kafkaadmin.DefaultTimeout); err != nil {
 			return Refusal("scale topic "+topic, err, "")
 		}
-		if a, err := answers.On(topic, func(a *kadm.CreatePartitionsResponse) error { return a.Err }); err != nil {
-			return Refusal("scale topic "+topic, err, a.ErrMessage)
-		}
-		if partitions < len(before[0].Partitions) {
+		if partitions < len(before[topic].Partitions) {
 			done = "will shrink to"
 			_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "partitions from %d on stay in use until all of them are empty: stop the producers, then wait for retention, "+
 				"or delete the records of each with sluice topic trim %s --partition N --before end --yes\n", partitions, topic)
 		}
-		return cli.Did(cmd, form, map[string]any{"topic": topic, "partitions": partitions, "before": len(before[0].Partitions)},
-			"%s %s %s (before: %d)", topic, done, plural.Count(partitions, "partition"), len(before[0].Partitions))
+		return cli.Did(cmd, form, map[string]any{"topic": topic, "partitions": partitions, "before": len(before[topic].Partitions)},
+			"%s %s %s (before: %d)", topic, done, plural.Count(partitions, "partition"), len(before[topic].Partitions))
 	})
 }
 

@@ -43,7 +43,7 @@ func (r Reading) Look(ctx context.Context, cl *kgo.Client, c *clientprops.Client
 // unread finds what there is to read from where this run begins.
 func (r Reading) unread(ctx context.Context, cl *kgo.Client, c *clientprops.Client) (Unread, error) {
 	ac := kadm.NewClient(cl)
-	ends, err := listOffsets(ctx, readableEnds(ac, c), r.Topics)
+	ends, err := kafkaadmin.ListOffsets(ctx, readableEnds(ac, c), r.Topics)
 	if err == nil {
 		err = ends.Error()
 	}
@@ -67,11 +67,11 @@ func (r Reading) unread(ctx context.Context, cl *kgo.Client, c *clientprops.Clie
 			begun = append(begun, row)
 		}
 	})
-	if err := resolve(ctx, cl, kafkaadmin.Target{Kind: kafkaadmin.ToCommitted}, resumed, ends); err != nil {
-		return nil, err
+	if _, err := (kafkaadmin.Target{Kind: kafkaadmin.ToCommitted}).ResolveAll(ctx, cl, resumed, ends, false); err != nil {
+		return nil, Worded(err)
 	}
-	if err := resolve(ctx, cl, r.At, begun, ends); err != nil {
-		return nil, err
+	if _, err := r.At.ResolveAll(ctx, cl, begun, ends, false); err != nil {
+		return nil, Worded(err)
 	}
 	left := Unread{}
 	for _, row := range append(resumed, begun...) {

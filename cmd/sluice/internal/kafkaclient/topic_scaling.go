@@ -13,36 +13,28 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/internal/kafka/kafkaadmin"
 	"github.com/sluicehq/sluice/internal/text/plural"
 )
 
 // addScaling says of topics that were scaled in order what waits, and for what.
-func addScaling(ctx context.Context, client *kgo.Client, warn io.Writer, to []TopicRow) error {
-	c := kadm.NewClient(client)
-	all, err := c.DescribeTopicConfigs(ctx, TopicNames(to)...)
-	if err != nil {
-		return Refusal("describe configs", err, "")
-	}
+func addScaling(ctx context.Context, client *kgo.Client, warn io.Writer, to []kafkaadmin.Topic) {
 	groupOffsets := sync.OnceValue(func() kadm.FetchOffsetsResponses {
-		groups, err := ListGroups(ctx, client)
+		groups, err := kafkaadmin.ListGroups(ctx, client)
 		if err != nil { // a topic is described also while a coordinator is offline
-			_, _ = fmt.Fprintln(warn, "warning: more groups may wait for new partitions:", err)
+			_, _ = fmt.Fprintln(warn, "warning: more groups may wait for new partitions:", Worded(err))
 		}
 		var names []string
 		for _, g := range groups {
 			names = append(names, g.Group)
 		}
-		return c.FetchManyOffsets(ctx, names...)
+		return kadm.NewClient(client).FetchManyOffsets(ctx, names...)
 	})
 	for i := range to {
-		r, _ := all.On(to[i].Name, nil) // that it is there has been seen
-		at := slices.IndexFunc(r.Configs, func(one kadm.Config) bool { return one.Key == "scale.generations" })
-		if at < 0 {
-			continue
+		if generations, scaled := to[i].AllConfigs["scale.generations"]; scaled {
+			to[i].Scaling = scaling(to[i].Name, generationsOf(generations), groupOffsets())
 		}
-		to[i].Scaling = scaling(to[i].Name, generationsOf(r.Configs[at].MaybeValue()), groupOffsets())
 	}
-	return nil
 }
 
 // generation is a number of partitions that a topic had, with its seals.

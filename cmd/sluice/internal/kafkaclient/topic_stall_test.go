@@ -15,7 +15,7 @@ func TestAProducerThatIsNotAcknowledgedSaysWhereToLook(t *testing.T) {
 			time.AfterFunc(wait, func() { close(cluster) })
 			stallReporter{cluster, &warned}.Write(t.Context(), nil)
 			if got := strings.Count(warned.String(), "sluice cluster health"); got != want {
-				t.Errorf("acknowledged after %s: %d remarks, want %d", wait, got, want)
+				t.Errorf("acknowledged after %s: %d warnings, want %d", wait, got, want)
 			}
 		})
 	}

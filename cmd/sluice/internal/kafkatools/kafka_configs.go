@@ -21,6 +21,7 @@ import (
 	"github.com/sluicehq/sluice/internal/kafka/nullable"
 	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/topologies/clientprops"
+	known "github.com/sluicehq/sluice/topologies/configs"
 )
 
 func newKafkaConfigs() *cobra.Command {
@@ -81,7 +82,11 @@ func newKafkaConfigs() *cobra.Command {
 			case quotas:
 				err = alterQuotas(ctx, kadm.NewClient(cl), of, added, removed)
 			default:
-				err = kafkaadmin.AlterConfigs(ctx, to, k.resource(), of.names[0], added, removed)
+				change := kafkaadmin.ConfigChange{Kind: k.resource(), Set: added, Unset: removed}
+				if k.kind == "topics" {
+					change.CheckName = known.Topic.CheckName
+				}
+				err = kafkaadmin.FirstError(kafkaadmin.AlterConfigs(ctx, to, change, of.names[0]))
 				err = configsRefusal("alter configs", cmp.Or(of.names[0], "the default"), err)
 			}
 			if err == nil {
@@ -174,8 +179,8 @@ func (k configs) everyone(ctx context.Context) (names []string, err error) {
 	c := kadm.NewClient(cl)
 	switch k.kind {
 	case "topics":
-		found, err := c.ListTopicsWithInternal(ctx)
-		return found.Names(), kafkaclient.Refusal("list topics", err, "")
+		found, err := kafkaadmin.ListTopics(ctx, c)
+		return found.Names(), kafkaclient.Worded(err)
 	case "brokers":
 		found, err := c.ListBrokers(ctx)
 		for _, id := range found.NodeIDs() {
@@ -183,11 +188,13 @@ func (k configs) everyone(ctx context.Context) (names []string, err error) {
 		}
 		return append(names, ""), kafkaclient.Refusal("list brokers", err, "")
 	}
-	found, err := kafkaclient.FromAllBrokers(ctx, func(ctx context.Context) (kadm.ListedGroups, error) { return c.ListGroups(ctx) })
+	found, err := kafkaadmin.ListGroups(ctx, cl)
 	if err != nil {
-		return nil, kafkaclient.Refusal("list groups", err, "")
+		return nil, kafkaclient.Worded(err)
 	}
-	names = found.Groups()
+	for _, g := range found {
+		names = append(names, g.Group)
+	}
 	// A group may have configs before it has members.
 	with, err := c.ListConfigResources(ctx, kmsg.ConfigResourceTypeGroupConfig)
 	for _, r := range with.Resources {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/kafka/kafkaadmin"
 	"github.com/sluicehq/sluice/internal/text/terminal"
 )
 
@@ -128,7 +129,7 @@ func commitAsJSON(w *bufio.Writer, r *kgo.Record) error {
 			d.ExpireTimestamp = &value.ExpireTimestamp
 		}
 		if value.TopicID != [16]byte{} {
-			d.TopicID = kafkaclient.TopicID(kadm.TopicID(value.TopicID))
+			d.TopicID = kafkaadmin.TopicID(kadm.TopicID(value.TopicID))
 		}
 	}
 	return cli.WriteJSONLine(w, j)

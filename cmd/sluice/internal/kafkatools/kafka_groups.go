@@ -78,7 +78,7 @@ func newKafkaConsumerGroups() *cobra.Command {
 			}
 			var unlisted error // what one broker does not tell
 			if *every {
-				var listed []kafkaclient.ListedGroup
+				var listed []kafkaadmin.ListedGroup
 				if listed, unlisted = consumerGroups(ctx, cl); unlisted != nil && action != "describe" {
 					return unlisted
 				}
@@ -91,11 +91,7 @@ func newKafkaConsumerGroups() *cobra.Command {
 			case "describe":
 				return errors.Join(kafkaDescribeGroups(ctx, cmd, cl, *names), unlisted)
 			case "delete":
-				answers, err := c.DeleteGroups(ctx, *names...)
-				if err == nil {
-					err = answers.Error()
-				}
-				if err != nil {
+				if err := kafkaadmin.FirstError(kafkaadmin.DeleteGroups(ctx, c, *names...)); err != nil {
 					return kafkaclient.Refusal("delete groups", err, "")
 				}
 				fmt.Fprintf(cmd.OutOrStdout(), "Deletion of requested consumer groups ('%s') was successful.\n", terminal.Escape(strings.Join(*names, "', '")))
@@ -116,11 +112,11 @@ func newKafkaConsumerGroups() *cobra.Command {
 
 // consumerGroups lists what Kafka's tool is about: groups of either protocol whose
 // members are consumers, and those that only commit.
-func consumerGroups(ctx context.Context, cl *kgo.Client, states ...string) ([]kafkaclient.ListedGroup, error) {
-	all, err := kafkaclient.ListGroups(ctx, cl, states...)
-	return slices.DeleteFunc(all, func(g kafkaclient.ListedGroup) bool {
+func consumerGroups(ctx context.Context, cl *kgo.Client, states ...string) ([]kafkaadmin.ListedGroup, error) {
+	all, err := kafkaadmin.ListGroups(ctx, cl, states...)
+	return slices.DeleteFunc(all, func(g kafkaadmin.ListedGroup) bool {
 		return g.Type != "classic" && g.Type != "consumer" || g.ProtocolType != "consumer" && g.ProtocolType != ""
-	}), err
+	}), kafkaclient.Worded(err)
 }
 
 func kafkaListGroups(ctx context.Context, cmd *cobra.Command, cl *kgo.Client, state, kind string) error {
@@ -189,8 +185,8 @@ func kafkaDescribeGroups(ctx context.Context, cmd *cobra.Command, cl *kgo.Client
 	members, state, verbose := cmd.Flags().Changed("members"), cmd.Flags().Changed("state"), cmd.Flags().Changed("verbose")
 	if members || state {
 		var why map[string]error
-		found, why = kafkaadmin.DescribeGroups(ctx, kadm.NewClient(cl), names, false)
-		failed = errors.Join(kafkaclient.Refusals(why)...)
+		found, why = kafkaadmin.DescribeGroups(ctx, cl, names, false)
+		failed = kafkaclient.Worded(kafkaadmin.GroupErrors(why))
 	} else {
 		found, failed = kafkaclient.Groups(ctx, cl, cmd.ErrOrStderr(), names, false)
 	}
@@ -297,21 +293,18 @@ func kafkaReset(ctx context.Context, cmd *cobra.Command, cl *kgo.Client, names, 
 		if plan, err = readResetPlan(path, names); err != nil {
 			return err
 		}
+		only = nil // the file names the partitions
 	} else if !f.Changed("all-topics") && len(only) == 0 {
 		return &cli.UsageError{Err: fmt.Errorf("kafka-consumer-groups --reset-offsets: want --topic or --all-topics")}
 	}
 	var lines [][]string
 	var errs []error
 	for _, g := range names {
-		rows, err := plan[g], error(nil)
-		switch {
-		case to.Kind != kafkaadmin.AsPlanned:
-			rows, err = kafkaclient.Seek(ctx, cl, g, only, to, !execute)
-		case len(rows) == 0:
-			err = fmt.Errorf("group %s: the --from-file has no offsets for it", g)
-		default:
-			err = kafkaclient.SeekPlanned(ctx, cl, g, rows, !execute)
+		if to.Kind == kafkaadmin.AsPlanned && len(plan[g]) == 0 {
+			errs = append(errs, fmt.Errorf("group %s: the --from-file has no offsets for it", g))
+			continue
 		}
+		rows, err := kafkaclient.Seek(ctx, cl, cmd.ErrOrStderr(), kafkaadmin.Reset{Group: g, To: to, Planned: plan[g]}, only, !execute)
 		if err != nil {
 			errs = append(errs, err)
 			continue

@@ -18,6 +18,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/kafka/kafkaadmin"
 )
 
 func newKafkaGetOffsets() *cobra.Command {
@@ -40,9 +41,9 @@ func newKafkaGetOffsets() *cobra.Command {
 				return err
 			}
 			for i, t := range found {
-				found[i].Partitions = slices.DeleteFunc(t.Partitions, func(p kafkaclient.PartitionRow) bool { return !picked(t.Name, p.Partition) })
+				found[i].Partitions = slices.DeleteFunc(t.Partitions, func(p kafkaadmin.Partition) bool { return !picked(t.Name, p.Partition) })
 			}
-			found = slices.DeleteFunc(found, func(t kafkaclient.TopicRow) bool { return len(t.Partitions) == 0 })
+			found = slices.DeleteFunc(found, func(t kafkaadmin.Topic) bool { return len(t.Partitions) == 0 })
 			return writeOffsets(ctx, cmd.OutOrStdout(), cmd.ErrOrStderr(), c, found, *at)
 		})
 	}
@@ -108,8 +109,8 @@ func parseSpan(text string) (s span, err error) {
 	return s, err
 }
 
-func writeOffsets(ctx context.Context, w, warn io.Writer, c *kadm.Client, found []kafkaclient.TopicRow, at string) error {
-	names := kafkaclient.TopicNames(found)
+func writeOffsets(ctx context.Context, w, warn io.Writer, c *kadm.Client, found []kafkaadmin.Topic, at string) error {
+	names := kafkaadmin.TopicNames(found)
 	if len(names) == 0 {
 		return fmt.Errorf("could not match any topic-partitions with the specified filters")
 	}
@@ -136,7 +137,7 @@ func writeOffsets(ctx context.Context, w, warn io.Writer, c *kadm.Client, found 
 			maps.DeleteFunc(partitions, func(_ int32, o kadm.ListedOffset) bool { return o.Timestamp < 0 })
 		}
 	}
-	if !kafkaclient.Leaderless(err) {
+	if !kafkaadmin.Leaderless(err) {
 		return kafkaclient.Refusal("list offsets", err, "")
 	}
 	for _, t := range found {

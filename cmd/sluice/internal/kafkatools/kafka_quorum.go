@@ -18,6 +18,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/kafka/kafkaadmin"
 	"github.com/sluicehq/sluice/internal/kafka/nullable"
 )
 
@@ -120,7 +121,7 @@ func (q quorum) members(replicas []replicaState) string {
 	for _, r := range replicas {
 		fields := fmt.Sprintf(`"id": %d`, r.ReplicaID)
 		if r.ReplicaDirectoryID != [16]byte{} {
-			fields += fmt.Sprintf(`, "directoryId": %q`, kafkaclient.TopicID(r.ReplicaDirectoryID))
+			fields += fmt.Sprintf(`, "directoryId": %q`, kafkaadmin.TopicID(r.ReplicaDirectoryID))
 		}
 		if endpoints := q.quotedEndpoints(r.ReplicaID); len(endpoints) > 0 {
 			fields += `, "endpoints": [` + strings.Join(endpoints, ", ") + "]"
@@ -152,7 +153,7 @@ func (q quorum) replication(relative bool) string {
 	rows := [][]string{{"NodeId", "DirectoryId", "LogEndOffset", "Lag", "LastFetchTimestamp", "LastCaughtUpTimestamp", "Status"}}
 	add := func(r replicaState, status string) {
 		rows = append(rows, []string{
-			fmt.Sprint(r.ReplicaID), kafkaclient.TopicID(r.ReplicaDirectoryID), fmt.Sprint(r.LogEndOffset), fmt.Sprint(q.leader.LogEndOffset - r.LogEndOffset),
+			fmt.Sprint(r.ReplicaID), kafkaadmin.TopicID(r.ReplicaDirectoryID), fmt.Sprint(r.LogEndOffset), fmt.Sprint(q.leader.LogEndOffset - r.LogEndOffset),
 			timestamp(r.LastFetchTimestamp), timestamp(r.LastCaughtUpTimestamp), status,
 		})
 	}

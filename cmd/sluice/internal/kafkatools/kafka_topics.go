@@ -66,8 +66,8 @@ func newKafkaTopics() *cobra.Command {
 		return broker.Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
 			out := cmd.OutOrStdout()
 			if action == "create" {
-				t := kafkaadmin.NewTopic{Name: *topic, Partitions: *partitions, Replicas: *replicas, Assignment: placed}
-				return kafkaCreate(ctx, cl, out, cmd.ErrOrStderr(), t, *config, *notExists)
+				t := kafkaadmin.NewTopic{Partitions: *partitions, Replicas: *replicas, Assignment: placed}
+				return kafkaCreate(ctx, cl, out, cmd.ErrOrStderr(), *topic, t, *config, *notExists)
 			}
 			c := kadm.NewClient(cl)
 			found, err := matching(ctx, c, *topic, *id, *noInternal)
@@ -102,7 +102,7 @@ func newKafkaTopics() *cobra.Command {
 				if action == "alter" {
 					err = kafkaGrow(ctx, cl, t, *partitions, placed)
 				} else {
-					_, err = c.DeleteTopic(kafkaclient.ViaAnyBroker(ctx), t.Name)
+					err = kafkaadmin.FirstError(kafkaadmin.DeleteTopics(kafkaclient.ViaAnyBroker(ctx), cl, kafkaadmin.DefaultTimeout, t.Name))
 					err = kafkaclient.Refusal("delete topic "+t.Name, err, "")
 				}
 				if err != nil {
@@ -135,17 +135,18 @@ func parseAssignment(text string) (placed [][]int32, err error) {
 	return placed, nil
 }
 
-func kafkaCreate(ctx context.Context, cl *kgo.Client, w, remarks io.Writer, topic kafkaadmin.NewTopic, config []string, fine bool) (err error) {
+func kafkaCreate(ctx context.Context, cl *kgo.Client, w, warn io.Writer, name string, topic kafkaadmin.NewTopic, config []string, fine bool) (err error) {
 	if topic.Configs, err = kafkaclient.Pairs("config", config); err != nil {
 		return err
 	}
 	create := func() error {
-		return kafkaclient.Refusal("create topic "+topic.Name, kafkaadmin.CreateTopic(kafkaclient.ViaAnyBroker(ctx), cl, topic, createTimeoutMs), "")
+		err := kafkaadmin.FirstError(kafkaadmin.CreateTopics(kafkaclient.ViaAnyBroker(ctx), cl, topic, createTimeout, name))
+		return kafkaclient.Refusal("create topic "+name, err, "")
 	}
 	err = create()
 	tooFewBrokers := func(err error) bool { return errors.Is(err, kerr.InvalidReplicationFactor) }
 	if tooFewBrokers(err) {
-		wait := cli.Wait{For: "more brokers", Limit: joinGrace, Retriable: tooFewBrokers, Notes: remarks}
+		wait := cli.Wait{For: "more brokers", Limit: joinGrace, Retriable: tooFewBrokers, Notes: warn}
 		// A request that is under way may outlast the grace period.
 		err = wait.Until(ctx, func(context.Context) error { return create() })
 	}
@@ -153,14 +154,14 @@ func kafkaCreate(ctx context.Context, cl *kgo.Client, w, remarks io.Writer, topi
 	case exists && fine:
 		return nil
 	case exists:
-		printTopicError(w, topic.Name, "already exists.")
+		printTopicError(w, name, "already exists.")
 		return fmt.Errorf("%w (TopicExistsException)", err)
 	case err != nil:
 		return err
 	}
-	fmt.Fprintf(w, "Created topic %s.\n", topic.Name)
-	kafkaclient.NoteTwoReplicas(ctx, cl, remarks, topic.Name)
-	kafkaclient.WarnNoEffect(remarks, "topics", topic.Configs)
+	fmt.Fprintf(w, "Created topic %s.\n", name)
+	kafkaclient.NoteTwoReplicas(ctx, cl, warn, name)
+	kafkaclient.WarnNoEffect(warn, "topics", topic.Configs)
 	return nil
 }
 
@@ -168,8 +169,8 @@ func kafkaCreate(ctx context.Context, cl *kgo.Client, w, remarks io.Writer, topi
 // but the start of its JVM gives them some seconds to join.
 const joinGrace = 10 * time.Second
 
-// How long a broker may take to create a topic, and to add partitions.
-const createTimeoutMs, growTimeoutMs = 60_000, 15_000
+// createTimeout is how long a broker may take to create a topic.
+const createTimeout = time.Minute
 
 // printTopicError prints the line that scripts look for in the standard output of Kafka's tool.
 func printTopicError(w io.Writer, topic, problem string) {
@@ -178,55 +179,55 @@ func printTopicError(w io.Writer, topic, problem string) {
 
 // kafkaGrow gives t more partitions. placed says where all are, those that there
 // are already, too.
-func kafkaGrow(ctx context.Context, cl *kgo.Client, t kafkaclient.TopicRow, partitions int32, placed [][]int32) error {
+func kafkaGrow(ctx context.Context, cl *kgo.Client, t kafkaadmin.Topic, partitions int32, placed [][]int32) error {
 	if partitions < 1 {
 		partitions = int32(len(placed))
 	}
 	if partitions < 1 {
 		return &cli.UsageError{Err: errors.New("kafka-topics --alter: want --partitions")}
 	}
-	added := placed[min(len(t.Partitions), len(placed)):]
-	return kafkaclient.Refusal("alter topic "+t.Name, kafkaadmin.ScaleTopic(kafkaclient.ViaAnyBroker(ctx), cl, t.Name, partitions, added, growTimeoutMs), "")
+	scaling := kafkaadmin.Scaling{Topic: t.Name, Count: partitions, Added: placed[min(len(t.Partitions), len(placed)):]}
+	return kafkaclient.Refusal("alter topic "+t.Name, kafkaadmin.ScaleTopic(kafkaclient.ViaAnyBroker(ctx), cl, scaling, kafkaadmin.DefaultTimeout), "")
 }
 
 // matching are the topics whose whole name matches the expression.
-func matching(ctx context.Context, c *kadm.Client, expression, id string, noInternal bool) ([]kafkaclient.TopicRow, error) {
-	all, err := kafkaclient.Topics(ctx, c)
+func matching(ctx context.Context, c *kadm.Client, expression, id string, noInternal bool) ([]kafkaadmin.Topic, error) {
+	all, err := kafkaadmin.DescribeTopics(ctx, c)
 	if err != nil {
-		return nil, err
+		return nil, kafkaclient.Worded(err)
 	}
 	name, err := regexp.Compile("^(?:" + cli.CommasAsAlternatives(strings.ReplaceAll(strings.Trim(expression, `"' `), " ", "")) + ")$")
 	if err != nil {
 		return nil, &cli.UsageError{Err: fmt.Errorf("--topic %s: %w", expression, err)}
 	}
-	return slices.DeleteFunc(all, func(t kafkaclient.TopicRow) bool {
+	return slices.DeleteFunc(all, func(t kafkaadmin.Topic) bool {
 		return noInternal && t.Internal || expression != "" && !name.MatchString(t.Name) || id != "" && t.ID != id
 	}), nil
 }
 
 // partitionReports are the flags that have --describe show some partitions only.
 // least is the topic's min.insync.replicas.
-var partitionReports = map[string]func(p kafkaclient.PartitionRow, least int) bool{
-	"under-replicated-partitions": func(p kafkaclient.PartitionRow, _ int) bool { return len(p.InSync) < len(p.Replicas) },
-	"unavailable-partitions":      func(p kafkaclient.PartitionRow, _ int) bool { return p.Leader < 0 },
-	"under-min-isr-partitions":    func(p kafkaclient.PartitionRow, least int) bool { return p.Leader < 0 || len(p.InSync) < least },
-	"at-min-isr-partitions":       func(p kafkaclient.PartitionRow, least int) bool { return len(p.InSync) == least },
+var partitionReports = map[string]func(p kafkaadmin.Partition, least int) bool{
+	"under-replicated-partitions": func(p kafkaadmin.Partition, _ int) bool { return len(p.InSync) < len(p.Replicas) },
+	"unavailable-partitions":      func(p kafkaadmin.Partition, _ int) bool { return p.Leader < 0 },
+	"under-min-isr-partitions":    func(p kafkaadmin.Partition, least int) bool { return p.Leader < 0 || len(p.InSync) < least },
+	"at-min-isr-partitions":       func(p kafkaadmin.Partition, least int) bool { return len(p.InSync) == least },
 }
 
 // kafkaDescribe prints the lines that kafka-topics.sh prints.
-func kafkaDescribe(ctx context.Context, cmd *cobra.Command, c *kadm.Client, found []kafkaclient.TopicRow) error {
+func kafkaDescribe(ctx context.Context, cmd *cobra.Command, c *kadm.Client, found []kafkaadmin.Topic) error {
 	if len(found) == 0 {
 		return nil
 	}
 	given := cmd.Flags().Changed
-	var reports []func(kafkaclient.PartitionRow, int) bool
+	var reports []func(kafkaadmin.Partition, int) bool
 	for flag, report := range partitionReports {
 		if given(flag) && !given("topics-with-overrides") {
 			reports = append(reports, report)
 		}
 	}
-	if err := kafkaclient.AddConfigs(ctx, c, found, len(reports) > 0); err != nil {
-		return err
+	if err := kafkaadmin.AddConfigs(ctx, c, found, len(reports) > 0); err != nil {
+		return kafkaclient.Worded(err)
 	}
 	w := cmd.OutOrStdout()
 	for _, t := range found {
@@ -246,7 +247,7 @@ func kafkaDescribe(ctx context.Context, cmd *cobra.Command, c *kadm.Client, foun
 		}
 		least, _ := strconv.Atoi(t.Configs["min.insync.replicas"])
 		for _, p := range t.Partitions {
-			if len(reports) > 0 && !slices.ContainsFunc(reports, func(report func(kafkaclient.PartitionRow, int) bool) bool { return report(p, least) }) {
+			if len(reports) > 0 && !slices.ContainsFunc(reports, func(report func(kafkaadmin.Partition, int) bool) bool { return report(p, least) }) {
 				continue
 			}
 			leader := "none"

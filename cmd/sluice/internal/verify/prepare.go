@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -88,11 +87,8 @@ func (r *run) create(ctx context.Context, t *topic) error {
 	ctx, cancel := context.WithTimeout(ctx, r.timeout)
 	defer cancel()
 	configs := map[string]*string{"cleanup.policy": new("delete")} // whatever the broker's default
-	resp, err := kadm.NewClient(t.client).CreateTopic(kafkaclient.ViaAnyBroker(ctx), r.partitions, r.replicas, configs, t.name)
-	if resp.Err != nil && resp.ErrMessage != "" {
-		return &kadm.ErrAndMessage{Err: resp.Err, ErrMessage: resp.ErrMessage}
-	}
-	return explain(err)
+	wanted := kafkaadmin.NewTopic{Partitions: r.partitions, Replicas: r.replicas, Configs: configs}
+	return explain(kafkaadmin.FirstError(kafkaadmin.CreateTopics(kafkaclient.ViaAnyBroker(ctx), t.client, wanted, kafkaadmin.DefaultTimeout, t.name)))
 }
 
 // isFinal reports whether err is a refusal that a retry will not change.
@@ -150,7 +146,7 @@ func consumers(ctx context.Context, t *topic) (why string) {
 			active = append(active, name)
 		}
 	}
-	groups, _ := kafkaadmin.DescribeGroupsOfAnyType(ctx, t.client, active)
+	groups, _ := kafkaadmin.DescribeGroups(ctx, t.client, active, true)
 	for _, g := range groups {
 		if slices.ContainsFunc(g.Members, func(m kafkaadmin.Member) bool { return len(m.Assigned[t.name]) > 0 }) {
 			return fmt.Sprintf("is being read by group %q, which would get the stamped records too", g.Name)

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/sluicehq/sluice/internal/kafka/kafkaadmin"
 )
 
 const (
@@ -29,14 +31,11 @@ type retention struct {
 func (t *topic) retention(ctx context.Context) retention {
 	ctx, cancel := context.WithTimeout(ctx, requestMax)
 	defer cancel()
-	found, err := kadm.NewClient(t.client).DescribeTopicConfigs(ctx, t.name)
-	if err != nil || len(found) != 1 || found[0].Err != nil {
+	found := []kafkaadmin.Topic{{Name: t.name}}
+	if kafkaadmin.AddConfigs(ctx, kadm.NewClient(t.client), found, true) != nil {
 		return retention{}
 	}
-	configs := map[string]string{}
-	for _, c := range found[0].Configs {
-		configs[c.Key] = c.MaybeValue()
-	}
+	configs := found[0].Configs
 	policy := configs["cleanup.policy"]
 	limit := func(name string) int64 {
 		n, err := strconv.ParseInt(configs[name], 10, 64)

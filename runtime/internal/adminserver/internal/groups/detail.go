@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"net/url"
 	"slices"
 	"strings"
@@ -104,7 +103,7 @@ type TimesAt func(ctx context.Context, ids []partition.ID, from []int64) []int64
 func Describe(ctx context.Context, c *kgo.Client, s *clusterstate.Snapshot, timesAt TimesAt, q DetailQuery) (GroupDetail, error) {
 	limited, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	live, err := describe(limited, c, q.Name)
+	live, err := kafkaadmin.DescribeGroup(limited, c, q.Name)
 	g, listed := s.Group(q.Name)
 	if errors.Is(err, kerr.GroupIDNotFound) || err != nil && !listed {
 		return GroupDetail{}, explain(q.Name, err, "Describe")
@@ -149,17 +148,6 @@ func Describe(ctx context.Context, c *kgo.Client, s *clusterstate.Snapshot, time
 		return q.members.Matches(m.ID, m.Instance, m.Client, m.Host) || q.members.Matches(slices.Collect(maps.Keys(m.Assigned))...)
 	}, nil)
 	return d, nil
-}
-
-func describe(ctx context.Context, c *kgo.Client, name string) (kafkaadmin.Group, error) {
-	if len(name) > math.MaxInt16 { // a request cannot hold it
-		return kafkaadmin.Group{}, kerr.GroupIDNotFound
-	}
-	described, failed := kafkaadmin.DescribeGroupsOfAnyType(ctx, c, []string{name})
-	if len(described) == 0 {
-		return kafkaadmin.Group{}, failed[name]
-	}
-	return described[0], nil
 }
 
 // positions lists every partition of the group's topics, and counts those without a lag.

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -18,7 +17,6 @@ import (
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/adminserver/internal/clusterstate"
 	"github.com/sluicehq/sluice/runtime/internal/adminserver/internal/paging"
-	"github.com/sluicehq/sluice/runtime/internal/localclient"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
 
@@ -132,7 +130,7 @@ func Describe(s *clusterstate.Snapshot, t *clusterstate.Topic, q Query) TopicDet
 }
 
 // changeTimeout is how long a change waits for the controller, and for new leaders.
-const changeTimeout = int32(30 * time.Second / time.Millisecond)
+const changeTimeout = 30 * time.Second
 
 // here is the node itself. It passes changes on to the controller, and knows of them when
 // it answers.
@@ -157,8 +155,8 @@ type NewTopic struct {
 
 // Create returns when the topic takes records.
 func (t *NewTopic) Create(ctx context.Context, client *kgo.Client) error {
-	topic := kafkaadmin.NewTopic{Name: t.Topic, Partitions: cmp.Or(t.Partitions, -1), Replicas: cmp.Or(t.Replicas, -1), Configs: valuesOf(t.Configs)}
-	return kafkaadmin.CreateTopic(ctx, here(client), topic, changeTimeout)
+	topic := kafkaadmin.NewTopic{Partitions: cmp.Or(t.Partitions, -1), Replicas: cmp.Or(t.Replicas, -1), Configs: valuesOf(t.Configs)}
+	return kafkaadmin.FirstError(kafkaadmin.CreateTopics(ctx, here(client), topic, changeTimeout, t.Topic))
 }
 
 // ScalePartitions is how many partitions a topic is to have.
@@ -169,7 +167,7 @@ type ScalePartitions struct {
 
 // Apply returns when the new partitions take records.
 func (s *ScalePartitions) Apply(ctx context.Context, client *kgo.Client) error {
-	return kafkaadmin.ScaleTopic(ctx, here(client), s.Topic, s.Partitions, nil, changeTimeout)
+	return kafkaadmin.ScaleTopic(ctx, here(client), kafkaadmin.Scaling{Topic: s.Topic, Count: s.Partitions}, changeTimeout)
 }
 
 // DeleteTopic names a topic to delete with all its records.
@@ -179,13 +177,7 @@ type DeleteTopic struct {
 
 // Apply returns when the topic is gone.
 func (d *DeleteTopic) Apply(ctx context.Context, client *kgo.Client) error {
-	req := kmsg.NewPtrDeleteTopicsRequest()
-	req.TopicNames, req.Topics, req.TimeoutMillis = []string{d.Topic}, []kmsg.DeleteTopicsRequestTopic{{Topic: &d.Topic}}, changeTimeout
-	resp, err := req.RequestWith(ctx, here(client))
-	if err != nil {
-		return err
-	}
-	return kafkaadmin.ErrorOf(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage)
+	return kafkaadmin.FirstError(kafkaadmin.DeleteTopics(ctx, here(client), changeTimeout, d.Topic))
 }
 
 // TopicConfig is a config of a topic.
@@ -248,10 +240,6 @@ type AlterTopicConfigs struct {
 
 // Apply makes all of the changes or none.
 func (a *AlterTopicConfigs) Apply(ctx context.Context, client *kgo.Client) error {
-	for _, name := range a.Reset {
-		if _, known := configs.Topic.Find(name); !known { // Kafka's protocol lets a misspelling pass
-			return localclient.Reword(kerr.InvalidConfig, "%s", configs.Topic.Check(name, ""))
-		}
-	}
-	return kafkaadmin.AlterConfigs(ctx, here(client), kmsg.ConfigResourceTypeTopic, a.Topic, valuesOf(a.Set), a.Reset)
+	change := kafkaadmin.ConfigChange{Kind: kmsg.ConfigResourceTypeTopic, Set: valuesOf(a.Set), Unset: a.Reset, CheckName: configs.Topic.CheckName}
+	return kafkaadmin.FirstError(kafkaadmin.AlterConfigs(ctx, here(client), change, a.Topic))
 }

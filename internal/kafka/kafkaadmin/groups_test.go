@@ -1,4 +1,4 @@
-package kafkaclient
+package kafkaadmin
 
 import (
 	"sync/atomic"

@@ -1,22 +1,25 @@
-// Package kafkaadmin holds what the commands and the admin API share: the requests that change
-// topics and configs, how a group is described, where a reset puts its offsets, and which
-// operations an ACL may name. It uses only Kafka's protocol.
 package kafkaadmin
 
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/kafka/coordwait"
 	"github.com/sluicehq/sluice/internal/kafka/nullable"
 )
 
-// Group is a described group. FetchOffsets and Measure fill in Lag and Total.
+// Group is a described group. MeasureGroups fills in Lag and Total.
 type Group struct {
 	Name        string         `json:"name"`
 	Type        string         `json:"type"` // classic, consumer, share or streams
@@ -71,21 +74,45 @@ type PartitionLag struct {
 	LeaderEpoch int32 `json:"-"` // of the committed offset; -1: none
 }
 
-// DescribeGroups tells what the groups named are and who is in them, share groups
-// only when asked to. A broker knows a group by its own type alone, so each type is
-// asked for; classic comes last, as every broker has it.
-func DescribeGroups(ctx context.Context, c *kadm.Client, names []string, share bool) (rows []Group, failed map[string]error) {
+// DescribeGroups tells what the groups named are and who is in them, share and streams groups
+// only with anyType. A broker knows a group by its own type alone, so each type is asked for.
+func DescribeGroups(ctx context.Context, cl *kgo.Client, names []string, anyType bool) (rows []Group, failed map[string]error) {
+	c := kadm.NewClient(cl)
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	rows, failed = describeAs(ctx, names, c.DescribeConsumerGroups, consumerRow)
 	var more []Group
-	if share {
+	if anyType {
 		more, failed = describeAs(ctx, slices.Collect(maps.Keys(failed)), c.DescribeShareGroups, shareRow)
 		rows = append(rows, more...)
 	}
 	more, failed = describeAs(ctx, slices.Collect(maps.Keys(failed)), c.DescribeGroups, classicRow)
 	rows = append(rows, more...)
+	if anyType {
+		rows = append(rows, describeStreamsGroups(ctx, cl, failed)...)
+	}
 	slices.SortFunc(rows, func(a, b Group) int { return cmp.Compare(a.Name, b.Name) })
 	return rows, failed
+}
+
+// DescribeGroup describes one group of any type.
+func DescribeGroup(ctx context.Context, c *kgo.Client, name string) (Group, error) {
+	if len(name) > math.MaxInt16 { // a request cannot hold it
+		return Group{}, kerr.GroupIDNotFound
+	}
+	described, failed := DescribeGroups(ctx, c, []string{name}, true)
+	if len(described) == 0 {
+		return Group{}, failed[name]
+	}
+	return described[0], nil
+}
+
+// GroupErrors says of each group why it cannot be described.
+func GroupErrors(failed map[string]error) error {
+	var errs []error
+	for _, name := range slices.Sorted(maps.Keys(failed)) {
+		errs = append(errs, requestError("group "+name, failed[name]))
+	}
+	return errors.Join(errs...)
 }
 
 // describeAs asks for all names at once, and for those without an answer alone:
@@ -181,4 +208,84 @@ func (g *Group) add(m Member, instance *string, assigned kadm.TopicsSet) {
 // HasMember reports whether the group has a member with this id.
 func (g *Group) HasMember(id string) bool {
 	return slices.ContainsFunc(g.Members, func(m Member) bool { return m.ID == id })
+}
+
+// electionMax is how long a list waits for a coordinator.
+const electionMax = 2 * FailoverMax
+
+// ListedGroup is a group in a list, with its type: classic, consumer, share or
+// streams.
+type ListedGroup struct {
+	kadm.ListedGroup
+	Type string
+}
+
+// ListGroups lists groups of all types in these states, or in any. It waits out the election of a
+// coordinator, whose groups no broker lists meanwhile. With an error it returns those that it found.
+func ListGroups(ctx context.Context, cl *kgo.Client, states ...string) ([]ListedGroup, error) {
+	var listed []ListedGroup
+	var failed error
+	once := func(ctx context.Context) ([]ListedGroup, error) { return listGroupsOnce(ctx, cl, states) }
+	list := func() error {
+		listed, failed = fromAllBrokers(ctx, once)
+		return failed
+	}
+	err := backoff.Retry(ctx, coordwait.For(electionMax), func() error {
+		listed = nil
+		err := coordwait.ListWhole(ctx, cl, "__consumer_offsets", list)
+		if listed == nil && !coordwait.NotReady(err) { // that topic is yet to be created, or the user may not describe it
+			return list()
+		}
+		return err
+	})
+	if !coordwait.NotReady(err) {
+		return listed, requestError("list groups", failed)
+	}
+	if listed == nil {
+		listed, failed = once(ctx)
+	}
+	missing := fmt.Errorf("groups may be missing: %w; try again, or see sluice cluster health", coordwait.ErrNoCoordinator)
+	if coordwait.NotReady(failed) {
+		return listed, missing
+	}
+	return listed, errors.Join(requestError("list groups", failed), missing)
+}
+
+// listGroupsOnce asks for one type after the other, as the answers do not tell it; a broker
+// that has only classic groups answers with them each time. What one broker does not tell
+// hides nothing of the others. The list is never nil.
+func listGroupsOnce(ctx context.Context, cl *kgo.Client, states []string) ([]ListedGroup, error) {
+	found := map[string]ListedGroup{}
+	var failed error
+	for _, kind := range []string{"classic", "consumer", "share", "streams"} {
+		listed, err := coordwait.ListGroups(ctx, cl, kmsg.ListGroupsRequest{StatesFilter: states, TypesFilter: []string{kind}})
+		if err != nil {
+			failed = err
+		}
+		for name, g := range listed {
+			if _, ok := found[name]; !ok {
+				found[name] = ListedGroup{g, kind}
+			}
+		}
+	}
+	all := []ListedGroup{}
+	for _, name := range slices.Sorted(maps.Keys(found)) {
+		all = append(all, found[name])
+	}
+	return all, failed
+}
+
+// DeleteGroups deletes groups without members, and their offsets.
+func DeleteGroups(ctx context.Context, c *kadm.Client, names ...string) (results []Result, err error) {
+	answers, err := c.DeleteGroups(ctx, names...)
+	for _, a := range answers.Sorted() {
+		results = append(results, Result{Name: a.Group, Err: a.Err})
+	}
+	return results, err
+}
+
+// DeleteOffsets deletes what a group has committed in the partitions.
+func DeleteOffsets(ctx context.Context, c *kadm.Client, group string, partitions kadm.TopicsSet) error {
+	answers, err := c.DeleteOffsets(ctx, group, partitions)
+	return cmp.Or(err, answers.Error())
 }
