@@ -184,11 +184,11 @@ func copiedOf(p *linkapi.Promotion, ends []int64) *partition.Copied {
 }
 
 func hiddenRangesOf(m linkapi.MirrorPolicy) *partition.TopicHiddenRanges {
-	if len(m.Truncations) == 0 {
+	if len(m.HiddenRanges) == 0 {
 		return nil
 	}
 	hidden := partition.TopicHiddenRanges{}
-	for index, list := range m.Truncations {
+	for index, list := range m.HiddenRanges {
 		for _, c := range list {
 			open := map[int64]record.Offset{}
 			for producer, first := range c.Open {

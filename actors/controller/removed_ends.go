@@ -170,7 +170,7 @@ func (m *machine) recordShrink(topic TopicID, count int32) {
 	m.putFields(o, fields)
 }
 
-// dropHiddenRanges removes the linkapi.MirrorPolicy.Truncations of the partitions from count on, which are being
+// dropHiddenRanges removes the linkapi.MirrorPolicy.HiddenRanges of the partitions from count on, which are being
 // deleted. They would hide the records of later partitions with those numbers.
 func (m *machine) dropHiddenRanges(topic TopicID, count int32) {
 	o, _ := m.now().Object(linkapi.MirrorKind, topic.String())

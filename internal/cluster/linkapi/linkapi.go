@@ -45,8 +45,8 @@ type MirrorPolicy struct {
 	// Rehearsal says that test clients may have written after the copied records. Those must outlast
 	// the rehearsal, so the topic is not trimmed, compacted or deleted.
 	Rehearsal bool `json:"rehearsal,omitempty"`
-	// Truncations are by partition, ascending. They describe this cluster's logs, in every State.
-	Truncations map[int32][]Truncation `json:"cuts,omitempty"`
+	// HiddenRanges are by partition, ascending. They describe this cluster's logs, in every State.
+	HiddenRanges map[int32][]HiddenRange `json:"cuts,omitempty"`
 	// Promotion is nil for a standby, and if the time of the promotion is unknown.
 	Promotion *Promotion `json:"promotion,omitempty"`
 	// Inherited, on a standby's topic, is its promotion into a primary.
@@ -70,8 +70,8 @@ type Promotion struct {
 	Source string `json:"source,omitempty"`
 }
 
-// Truncation is the stored form of partitionlog.HiddenRange.
-type Truncation struct {
+// HiddenRange is the stored form of partitionlog.HiddenRange.
+type HiddenRange struct {
 	From  int64           `json:"from"`
 	To    int64           `json:"to"`
 	Epoch int32           `json:"epoch"`

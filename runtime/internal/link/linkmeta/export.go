@@ -161,7 +161,7 @@ func (q ExportRequest) Answer(image *controller.Image, c Caller) Export {
 	for _, t := range image.Topics() {
 		if m, ok := FindMirror(image, t.ID); ok && c.MayDescribe(t.Name) {
 			m.Configs = nil
-			m.Truncations = nil
+			m.HiddenRanges = nil
 			if m.State == linkapi.Frozen && !m.RolledBack {
 				l, _ := FindLink(image, m.Link)
 				m.RolledBack = m.WentBack(l)

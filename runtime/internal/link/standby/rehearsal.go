@@ -91,19 +91,19 @@ func liftRehearsal(ctx context.Context, s *session.Session, mirrors []mirror.Top
 	return s.Control().SetFence(ctx, lineage.Fence{})
 }
 
-// abandonRehearsal prepares a real failover. Truncations hide the records of test clients.
+// abandonRehearsal prepares a real failover. It hides the records of test clients.
 func abandonRehearsal(ctx context.Context, s *syncer.Turn) error {
 	mirrors, reports, err := undoRehearsal(ctx, s, true)
 	if err != nil {
 		return err
 	}
 	for n, m := range mirrors {
-		mirrors[n].Truncations = map[int32][]linkapi.Truncation{}
+		mirrors[n].HiddenRanges = map[int32][]linkapi.HiddenRange{}
 		for _, id := range mirror.PartitionsOf(m) {
 			r := reports[id]
 			f := fork{start: r.Start, branch: mirror.OffsetAt(m.Next, id.Index), end: r.End, epoch: r.Epoch}
-			if truncations := f.truncationsAfter(m.Truncations[id.Index]); len(truncations) > 0 {
-				mirrors[n].Truncations[id.Index] = truncations
+			if hidden := f.hiddenAfter(m.HiddenRanges[id.Index]); len(hidden) > 0 {
+				mirrors[n].HiddenRanges[id.Index] = hidden
 			}
 		}
 	}

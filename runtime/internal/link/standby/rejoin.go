@@ -70,8 +70,8 @@ type forkedTopic struct {
 	// suspect says that the source may have missed deletions before it took over.
 	suspect bool
 	// retention is negative if records do not expire.
-	retention   time.Duration
-	truncations map[int32][]linkapi.Truncation // of earlier failbacks
+	retention time.Duration
+	hidden    map[int32][]linkapi.HiddenRange // of earlier failbacks
 }
 
 // hasOwn reports whether there may be records that only this cluster has.
@@ -82,8 +82,8 @@ func (t forkedTopic) hasOwn() bool {
 // rejoin is what to do with a topic, after its own records are saved.
 type rejoin struct {
 	// recopy is why it must be deleted and copied again; "" if the copy goes on from its end.
-	recopy      string
-	truncations map[int32][]linkapi.Truncation
+	recopy string
+	hidden map[int32][]linkapi.HiddenRange
 }
 
 func (t forkedTopic) plan(now time.Time) rejoin {
@@ -94,22 +94,22 @@ func (t forkedTopic) plan(now time.Time) rejoin {
 	if t.suspect {
 		why = cmp.Or(why, "the source may have missed deletions before it took over")
 	}
-	truncations := map[int32][]linkapi.Truncation{}
+	hidden := map[int32][]linkapi.HiddenRange{}
 	for n, f := range t.partitions {
 		if obstacle := t.obstacle(f, now); obstacle != "" {
 			why = cmp.Or(why, fmt.Sprintf("partition %d %s", n, obstacle))
 		}
-		if list := f.truncationsAfter(t.truncations[int32(n)]); len(list) > 0 {
-			truncations[int32(n)] = list
+		if list := f.hiddenAfter(t.hidden[int32(n)]); len(list) > 0 {
+			hidden[int32(n)] = list
 		}
 	}
 	if why != "" {
 		return rejoin{recopy: why}
 	}
-	return rejoin{truncations: truncations}
+	return rejoin{hidden: hidden}
 }
 
-// obstacle says why a partition cannot become equal to the source's by a truncation, or "".
+// obstacle says why a partition cannot become equal to the source's by hiding a range, or "".
 func (t forkedTopic) obstacle(f fork, now time.Time) string {
 	expired := t.retention >= 0 && !f.lastDeleted.IsZero() && now.Sub(f.lastDeleted) > t.retention
 	switch {
@@ -125,18 +125,18 @@ func (t forkedTopic) obstacle(f fork, now time.Time) string {
 	return ""
 }
 
-// truncationsAfter returns those of earlier that still matter, and a new one.
-func (f fork) truncationsAfter(earlier []linkapi.Truncation) (truncations []linkapi.Truncation) {
+// hiddenAfter returns the ranges of earlier that still matter, and a new one.
+func (f fork) hiddenAfter(earlier []linkapi.HiddenRange) (hidden []linkapi.HiddenRange) {
 	for _, c := range earlier {
 		c.To = min(c.To, f.branch)
 		if c.To > max(c.From, f.start) {
-			truncations = append(truncations, c)
+			hidden = append(hidden, c)
 		}
 	}
 	if f.wentFurther() {
-		truncations = append(truncations, linkapi.Truncation{From: f.branch, To: f.end, Epoch: f.epoch, Open: f.open})
+		hidden = append(hidden, linkapi.HiddenRange{From: f.branch, To: f.end, Epoch: f.epoch, Open: f.open})
 	}
-	return truncations
+	return hidden
 }
 
 // probeFunc returns a log's first record or marker in [from, end), or nil.

@@ -30,7 +30,7 @@ func (f *failback) readFork(ctx context.Context, m mirror.Topic) (forkedTopic, e
 		partitions:       make([]fork, m.Partitions),
 		sourcePartitions: len(f.source.Known[m.Topic].Routes),
 		suspect:          theirs.Suspect,
-		truncations:      m.Truncations,
+		hidden:           m.HiddenRanges,
 	}
 	if theirs.ID != m.ID {
 		t.mismatch = "the source has not copied this topic"

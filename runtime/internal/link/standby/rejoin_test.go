@@ -11,17 +11,17 @@ import (
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 )
 
-func TestAFailbackCopiesAgainOnlyWhatTruncationCannotMakeEqual(t *testing.T) {
+func TestAFailbackCopiesAgainOnlyWhatHidingCannotMakeEqual(t *testing.T) {
 	now := time.Unix(1e9, 0)
-	truncation := linkapi.Truncation{From: 100, To: 120, Epoch: 3}
-	earlier := []linkapi.Truncation{{From: 10, To: 20}, {From: 50, To: 60}}
+	further := linkapi.HiddenRange{From: 100, To: 120, Epoch: 3}
+	earlier := []linkapi.HiddenRange{{From: 10, To: 20}, {From: 50, To: 60}}
 	for name, c := range map[string]struct {
-		change      func(*forkedTopic, *fork)
-		truncations []linkapi.Truncation
-		recopy      string
+		change func(*forkedTopic, *fork)
+		hidden []linkapi.HiddenRange
+		recopy string
 	}{
-		"went further":      {change: func(*forkedTopic, *fork) {}, truncations: []linkapi.Truncation{truncation}},
-		"fills the gap":     {change: func(_ *forkedTopic, f *fork) { f.resume = 120 }, truncations: []linkapi.Truncation{truncation}},
+		"went further":      {change: func(*forkedTopic, *fork) {}, hidden: []linkapi.HiddenRange{further}},
+		"fills the gap":     {change: func(_ *forkedTopic, f *fork) { f.resume = 120 }, hidden: []linkapi.HiddenRange{further}},
 		"old snapshot":      {change: func(_ *forkedTopic, f *fork) { f.end = 40 }},
 		"no lag and no gap": {change: func(_ *forkedTopic, f *fork) { f.end, f.resume = 100, 100 }},
 		"lag and no gap":    {change: func(_ *forkedTopic, f *fork) { f.resume = 100 }, recopy: "uses too"},
@@ -31,19 +31,19 @@ func TestAFailbackCopiesAgainOnlyWhatTruncationCannotMakeEqual(t *testing.T) {
 		"missed deletions":  {change: func(t *forkedTopic, f *fork) { t.suspect, f.end = true, 100 }, recopy: "missed"},
 		"scaled down":       {change: func(t *forkedTopic, _ *fork) { t.sourcePartitions = 0 }, recopy: "fewer"},
 		"trimmed":           {change: func(_ *forkedTopic, f *fork) { f.start, f.lastDeleted = 30, now }, recopy: "deleted"},
-		"expired, and truncated before": {
+		"expired, and hidden before": {
 			change: func(t *forkedTopic, f *fork) {
 				f.start, f.lastDeleted = 30, now.Add(-2*time.Hour)
-				t.truncations = map[int32][]linkapi.Truncation{0: earlier}
+				t.hidden = map[int32][]linkapi.HiddenRange{0: earlier}
 			},
-			truncations: []linkapi.Truncation{earlier[1], truncation},
+			hidden: []linkapi.HiddenRange{earlier[1], further},
 		},
 	} {
 		topic := forkedTopic{partitions: []fork{{end: 120, epoch: 3, stable: 100, branch: 100, resume: 1 << 24}}, sourcePartitions: 1, retention: time.Hour}
 		c.change(&topic, &topic.partitions[0])
 		got := topic.plan(now)
-		if !reflect.DeepEqual(got.truncations[0], c.truncations) || !strings.Contains(got.recopy, c.recopy) || c.recopy == "" && got.recopy != "" {
-			t.Errorf("%s: got %+v, want truncations %v and recopy %q", name, got, c.truncations, c.recopy)
+		if !reflect.DeepEqual(got.hidden[0], c.hidden) || !strings.Contains(got.recopy, c.recopy) || c.recopy == "" && got.recopy != "" {
+			t.Errorf("%s: got %+v, want the hidden ranges %v and recopy %q", name, got, c.hidden, c.recopy)
 		}
 	}
 }

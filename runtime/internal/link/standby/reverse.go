@@ -190,13 +190,13 @@ func (f *failback) seal(ctx context.Context, m mirror.Topic) (forkedTopic, error
 	return f.readFork(ctx, m)
 }
 
-// follow stores the truncations with the state, so that no partition copies without them.
+// follow stores the hidden ranges with the state, so that no partition copies without them.
 func (f *failback) follow(ctx context.Context, m mirror.Topic, t forkedTopic, plan rejoin) error {
 	s := f.s
 	earlier := m.Earlier
 	m = syncer.NewMirror(s.Session, m.Topic, m.ID, m.Partitions)
 	m.Earlier = earlier
-	m.Truncations = plan.truncations
+	m.HiddenRanges = plan.hidden
 	m.Created = f.precedence().currentAt(m.Topic, t)
 	for _, p := range t.partitions {
 		m.Starts = append(m.Starts, p.sourceStart)
