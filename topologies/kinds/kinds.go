@@ -152,6 +152,9 @@ type Kind struct {
 
 // Is says whether typ, as written in a file, names k.
 func (k *Kind) Is(typ string) bool {
+	if typ == "" { // it would equal the Class of a kind that Flume lacks
+		return false
+	}
 	if strings.EqualFold(typ, k.Name) || strings.EqualFold(typ, k.Class) {
 		return true
 	}

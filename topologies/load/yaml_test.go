@@ -11,6 +11,7 @@ import (
 	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/flume"
+	"github.com/sluicehq/sluice/topologies/kinds"
 	"github.com/sluicehq/sluice/topologies/load"
 )
 
@@ -364,4 +365,31 @@ func FuzzTopologyFile(f *testing.F) {
 			t.Errorf("read twice, it differs: %+v", plan)
 		}
 	})
+}
+
+func TestAComponentWithoutATypeIsOfNoKind(t *testing.T) {
+	got, faults := read(t, `version: 1
+agents:
+  a1:
+    sources: {r1: {channels: [c1]}}
+    channels: {c1: {capacity: 10}}
+    sinks: {k1: {channel: c1}}
+`)
+	var said []string
+	for _, f := range faults {
+		said = append(said, f.Severity.String()+": "+f.Message)
+	}
+	want := []string{`error: source "r1" has no type`, `error: channel "c1" has no type`, `error: sink "k1" has no type`}
+	if !slices.Equal(said, want) {
+		t.Errorf("the faults are %q, want %q", said, want)
+	}
+	a := got.Agents[0]
+	for _, c := range slices.Concat(a.Sources, a.Channels, a.Sinks) {
+		t.Errorf("%s is taken for %s", c.Name, c.Kind.Name)
+	}
+	for _, category := range kinds.Categories() {
+		if kind, ok := kinds.Lookup(category, ""); ok {
+			t.Errorf("the empty type names the %s %s", category, kind.Name)
+		}
+	}
 }
