@@ -39,8 +39,8 @@ func (p progress) warn(format string, args ...any) {
 	p.say(format, args...)
 }
 
-// faults reports what is wrong with a definition that runs nevertheless. Notes are
-// only counted.
+// faults reports what is wrong with a definition that runs nevertheless. Notes are only
+// pointed to, without a count: sluice validate adds those on this machine and on Flume's behaviour.
 func (p progress) faults(faults []topologies.Fault, def deploy.Definition) {
 	wrong := slices.DeleteFunc(slices.Clone(faults), func(f topologies.Fault) bool { return f.Severity == topologies.Note })
 	if p.w == nil {
@@ -50,8 +50,8 @@ func (p progress) faults(faults []topologies.Fault, def deploy.Definition) {
 		return
 	}
 	_ = topologies.RenderFaults(p.w, wrong, def.Source)
-	if notes := len(faults) - len(wrong); notes > 0 {
-		p.say("%s on differences from Flume: sluice validate %s", plural.Count(notes, "note"), strings.Join(def.Paths, " "))
+	if len(wrong) < len(faults) {
+		p.say("for notes on this configuration, run: sluice validate %s", strings.Join(def.Paths, " "))
 	}
 }
 
