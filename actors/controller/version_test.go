@@ -3,11 +3,13 @@ package controller_test
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/asynkron/protoactor-go/actor"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicehq/sluice/actors/controller"
@@ -68,10 +70,58 @@ func TestANewClusterRefusesANodeBelowItsVersion(t *testing.T) {
 			t.Errorf("a new cluster has version %d, want %d", got, release.Current)
 		}
 		err := c.nodes[2].RegisterAs(t.Context(), c.broker(2), 0)
-		if !errors.Is(err, kerr.UnsupportedVersion) || !strings.Contains(err.Error(), "node 2 runs release 6, but the cluster version is 7") {
-			t.Errorf("got %v, want a refusal that names the node and both numbers", err)
+		wantReleaseRefused(t, err, "node 2 runs release 6, but the cluster version is 7 and cannot be lowered: start the node with release 7 or later")
+		if _, registered := c.nodes[1].Image().Broker(2); registered {
+			t.Error("the refused node is in the metadata")
 		}
 	})
+}
+
+// wantReleaseRefused checks the code too, since only that ends a node's start.
+func wantReleaseRefused(t *testing.T, err error, want string) {
+	t.Helper()
+	if !errors.Is(err, kerr.UnsupportedVersion) || !strings.HasSuffix(err.Error(), want) {
+		t.Errorf("got %v, want UNSUPPORTED_VERSION with %q", err, want)
+	}
+}
+
+// addNodeWithFeatures registers a running node of a release without numbers, which lists count features.
+func (c *cluster) addNodeWithFeatures(n int32, count int) {
+	system := actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger { return slog.New(slog.DiscardHandler) }))
+	c.t.Cleanup(system.Shutdown)
+	system.ProcessRegistry.Address = fmt.Sprint(n)
+	c.wires.join(n, system)
+	answer := actor.PropsFromFunc(func(ctx actor.Context) {
+		if _, asked := ctx.Message().(controller.MoveReplicas); asked {
+			ctx.Respond(controller.Changed{Features: make([]string, count)})
+		}
+	})
+	if _, err := system.Root.SpawnNamed(answer, "controller"); err != nil {
+		c.t.Fatal(err)
+	}
+	if err := c.nodes[1].RegisterAs(c.t.Context(), c.broker(n), 0); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func TestAnUpgradedNodeDoesNotStartBesideOneThatLacksAFeature(t *testing.T) {
+	const featuresOf65756b96 = 13
+	for _, count := range []int{0, featuresOf65756b96 - 1, featuresOf65756b96} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newNodes(t, 1)
+			c.addNodeWithFeatures(2, count)
+			_, err := c.nodes[1].RegisterBroker(t.Context(), c.broker(1))
+			complete := count == featuresOf65756b96
+			if !complete {
+				wantReleaseRefused(t, err, "node 2 runs a release before 65756b96, from which there is no rolling upgrade: stop all nodes, then start them with this release")
+			} else if err != nil {
+				t.Errorf("beside 65756b96: %v", err)
+			}
+			if got := c.nodes[1].Image().Uses("refill"); got != complete {
+				t.Errorf("beside a node with %d features, they are recorded: %t", count, got)
+			}
+		})
+	}
 }
 
 func TestAnUpgradedNodeRecordsTheFeaturesButStartsNoSubsystem(t *testing.T) {

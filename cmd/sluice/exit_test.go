@@ -5,15 +5,24 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
+	"time"
 
+	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/failure"
+	"github.com/sluicehq/sluice/internal/cluster/inventory"
+	"github.com/sluicehq/sluice/internal/testing/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/runtime/node"
 )
 
 func TestExitCodesAreThoseThatScriptsRelyOn(t *testing.T) {
@@ -57,4 +66,43 @@ func TestExitCodesAreThoseThatScriptsRelyOn(t *testing.T) {
 			t.Errorf("%v: exit %d, want %d", c.err, got, c.want)
 		}
 	}
+}
+
+func TestANodeBelowTheClusterVersionSaysWhatToDoAndFails(t *testing.T) {
+	tier.Medium(t)
+	dir := t.TempDir()
+	first, err := node.Start(node.Options{
+		Config: config.Node{Name: "n1", Dir: dir, Flush: "always", Cluster: config.Cluster{Listen: "127.0.0.1:0", Bootstrap: []string{"n1"}}},
+		Log:    slog.New(slog.DiscardHandler),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	stop := sync.OnceFunc(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+		defer cancel()
+		if err := first.Stop(ctx); err != nil {
+			t.Error(err)
+		}
+	})
+	defer stop()
+	next := controller.ObjectChange{Kind: inventory.Cluster, Name: "version", Value: []byte("8")}
+	if err := first.Cluster.Broker().Catalog.Controller().AlterObjects(t.Context(), next); err != nil {
+		t.Fatal(err)
+	}
+	wantRefused := func(number string, flags ...string) {
+		t.Helper()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		serve := exec.CommandContext(ctx, "sluice", "serve", "--node", "n"+number, "--http", "", "--kafka", "127.0.0.1:0", "--cluster", "127.0.0.1:0")
+		serve.Args = append(serve.Args, flags...)
+		out, err := serve.CombinedOutput()
+		want := "node " + number + " runs release 7, but the cluster version is 8 and cannot be lowered: start the node with release 8 or later\n"
+		if serve.ProcessState.ExitCode() != cli.ExitFailed || !bytes.HasSuffix(out, []byte(want)) || bytes.Contains(out, []byte("ready in")) {
+			t.Errorf("n%s ended with %v, and said:\n%s\nwant exit code 1, no readiness, and at the end %q", number, err, out, want)
+		}
+	}
+	wantRefused("2", "--data", t.TempDir(), "--routes", "nats://"+first.Cluster.ClusterAddr()) // it joins
+	stop()
+	wantRefused("1", "--data", dir, "--bootstrap", "n1") // it is a member
 }
