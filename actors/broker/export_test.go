@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/actors/txn"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/persistence"
 )
 
 // StopFollowing lets the metadata change without anything following it.
@@ -107,3 +108,14 @@ func (b *Broker) StoreDir() string { return b.env.Store.Disks()[0].Dir }
 
 // Txns are all coordinators of transactions on this node.
 func (c *Coordination) Txns() []txn.Ref { return c.txns.here() }
+
+// StoredClusterVersion is the value of its key, or "".
+func (b *Broker) StoredClusterVersion() string {
+	text, _, _ := b.env.Store.Get(clusterVersionKey)
+	return string(text)
+}
+
+// DeleteClusterVersion leaves the store as 65756b96 wrote it.
+func (b *Broker) DeleteClusterVersion() error {
+	return b.env.Store.Do(&persistence.Write{Deletes: [][]byte{clusterVersionKey}})
+}

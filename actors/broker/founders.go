@@ -192,12 +192,17 @@ func (r *Registrar) remember(founders []int32) {
 	}
 }
 
+// keepFounders writes clusterVersionKey too, so that unstoredClusterVersion does not misread a new store.
 func (r *Registrar) keepFounders(founders []int32) error {
+	version, err := storedClusterVersion(r.env.Store)
+	if err != nil {
+		return fmt.Errorf("read the cluster version: %w", err)
+	}
 	var v []byte
 	for _, n := range founders {
 		v = binary.BigEndian.AppendUint32(v, uint32(n))
 	}
-	if err := r.env.Store.Do(&persistence.Write{Sets: []persistence.KV{{Key: foundersKey, Value: v}}}); err != nil {
+	if err := r.env.Store.Do(&persistence.Write{Sets: []persistence.KV{{Key: foundersKey, Value: v}, encodeClusterVersion(version)}}); err != nil {
 		return fmt.Errorf("store the bootstrap voters: %w", err)
 	}
 	return nil

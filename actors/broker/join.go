@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,7 +17,9 @@ import (
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/ask"
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/release"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -85,16 +88,22 @@ func (r *Registrar) pending() (version int, pending bool) {
 var registerBackoff = backoff.Policy{Min: 100 * time.Millisecond, Max: 2 * time.Second}
 
 // keepRegistered is an incarnation of broker/registration: it registers the node, and
-// again with each change.
+// again with each change. In between it follows the cluster version.
 func (r *Registrar) keepRegistered(in *supervise.Run) {
 	ctx := in.Ctx
 	if r.registered() {
 		r.announceRegistered() // the last incarnation may not have got to it
 	}
+	defer r.catalog.Controller().Watch(func(*controller.Image) { r.loop.nudge() })()
+	var noted release.Number
 	failures, warned := 0, false
 	for r.loop.proceed(ctx) {
 		version, pending := r.pending()
 		if !pending {
+			if image := r.catalog.image(); image.Version() > noted && r.current(image) {
+				noted = image.Version()
+				r.noteClusterVersion(noted)
+			}
 			_ = task.Wait(ctx, r.loop.wake)
 			continue
 		}
@@ -145,6 +154,43 @@ func (r *Registrar) noteRefusal(err error) {
 		err = nil
 	}
 	r.env.Refused(err)
+}
+
+// clusterVersionKey has the highest cluster version that the node has run under, in decimal; 0 before
+// the first. The metadata cannot tell a rise from history: a start, or a new node, replays it.
+var clusterVersionKey = persistence.NodeKey("cluster-version")
+
+// noteClusterVersion logs a rise once for each store, because it cannot be undone.
+func (r *Registrar) noteClusterVersion(version release.Number) {
+	if r.env.Exchange == nil {
+		return
+	}
+	was, err := storedClusterVersion(r.env.Store)
+	if err == nil && was < version {
+		if was > 0 {
+			r.env.Log.Info("cluster version raised: a node with a lower release can no longer join", "from", was, "version", version)
+		}
+		err = r.env.Store.Do(&persistence.Write{Sets: []persistence.KV{encodeClusterVersion(version)}})
+	}
+	if err != nil {
+		r.env.Log.Warn("cannot store the cluster version; the next start may log its rise", "err", err)
+	}
+}
+
+func storedClusterVersion(store *persistence.Store) (release.Number, error) {
+	text, found, err := store.Get(clusterVersionKey)
+	if err != nil {
+		return 0, err
+	}
+	if !found {
+		return unstoredClusterVersion(store)
+	}
+	n, _ := strconv.Atoi(string(text)) // damage costs at most a line of the log
+	return release.Number(n), nil
+}
+
+func encodeClusterVersion(version release.Number) persistence.KV {
+	return persistence.KV{Key: clusterVersionKey, Value: []byte(strconv.Itoa(int(version)))}
 }
 
 func (r *Registrar) announceRegistered() {

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/internal/health"
+	"github.com/sluicehq/sluice/internal/release"
 	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -99,6 +100,15 @@ func unmarkedCopyState(restored persistence.Restored) copyState {
 
 // unmarkedMinProducerID stands in for the generation of a restore by a release without generations.
 func unmarkedMinProducerID(restored persistence.Restored) int64 { return int64(restored.Incarnation) }
+
+// unstoredClusterVersion is that of a store without clusterVersionKey: 0, unless it was in a cluster
+// under an earlier release. Only those stored the bootstrap voters without the version.
+func unstoredClusterVersion(store *persistence.Store) (release.Number, error) {
+	if _, member, err := store.Get(foundersKey); err != nil || !member {
+		return 0, err
+	}
+	return release.Previous, nil
+}
 
 // reportedProblems encodes the problems of a HealthReport with the names that 65756b96 reads and sends.
 // Every node writes these, so other names must wait for the cluster version.

@@ -41,6 +41,7 @@ type Cluster struct {
 	t        testing.TB
 	founders []int32
 	log      *slog.Logger
+	logFile  string
 	runs     map[string][]uint64 // the incarnations that have used each directory
 }
 
@@ -67,7 +68,8 @@ func StartCluster(t testing.TB, racks ...string) *Cluster {
 
 func startCluster(t testing.TB, dataDisks bool, racks []string) *Cluster {
 	t.Helper()
-	c := &Cluster{Net: transport.NewMemory(), Nodes: map[int32]*Node{}, t: t, log: logOnFailure(t), runs: map[string][]uint64{}}
+	c := &Cluster{Net: transport.NewMemory(), Nodes: map[int32]*Node{}, t: t, runs: map[string][]uint64{}}
+	c.log, c.logFile = logOnFailure(t)
 	for i := range racks {
 		c.founders = append(c.founders, int32(i+1))
 	}
@@ -94,7 +96,7 @@ func startCluster(t testing.TB, dataDisks bool, racks []string) *Cluster {
 }
 
 // logOnFailure returns a logger whose last lines are printed if the test fails.
-func logOnFailure(t testing.TB) *slog.Logger {
+func logOnFailure(t testing.TB) (log *slog.Logger, path string) {
 	const tailBytes = 8 << 10
 	file, err := os.CreateTemp(t.TempDir(), "log")
 	if err != nil {
@@ -106,7 +108,17 @@ func logOnFailure(t testing.TB) *slog.Logger {
 			t.Logf("the end of the nodes' logs:\n%s", text[max(0, len(text)-tailBytes):])
 		}
 	})
-	return slog.New(slog.NewTextHandler(file, nil))
+	return slog.New(slog.NewTextHandler(file, nil)), file.Name()
+}
+
+// Logged is what all nodes have logged so far. A broker's lines have on=NODE.
+func (c *Cluster) Logged() string {
+	c.t.Helper()
+	text, err := os.ReadFile(c.logFile)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return string(text)
 }
 
 // Add runs another node, which joins the cluster.
