@@ -22,6 +22,9 @@ func (n Number) OrPrevious() Number {
 	return n
 }
 
+// Unnumbered describes, for an operator, the release of a node whose status has no number.
+func Unnumbered() string { return fmt.Sprintf("%d or older", Previous) }
+
 // Check returns an error unless a peer of this release may work with this program: it is at most
 // one release older or newer.
 func (n Number) Check() error {

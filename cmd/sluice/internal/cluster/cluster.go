@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/release"
 	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/runtime/admin"
@@ -39,19 +40,13 @@ func Write(w io.Writer, s admin.ClusterStatus) error {
 		if n.Number == s.Controller {
 			controller = n.Name
 		}
-		runs := "-"
-		if n.Release > 0 {
-			runs = fmt.Sprint(n.Release)
-		}
-		rows = append(rows, []string{n.Name, fmt.Sprint(n.Number), state, cli.OrDash(n.Kafka), cli.OrDash(n.Rack), fmt.Sprint(n.Leaders), fmt.Sprint(n.Replicas), fmt.Sprint(n.Agents), runs})
+		rows = append(rows, []string{n.Name, fmt.Sprint(n.Number), state, cli.OrDash(n.Kafka), cli.OrDash(n.Rack), fmt.Sprint(n.Leaders), fmt.Sprint(n.Replicas), fmt.Sprint(n.Agents), releaseText(s, n)})
 	}
 	_, _ = fmt.Fprintf(w, "cluster %s   controller %s   %s, %s   reported by %s\n\n", s.ID, controller, plural.Count(s.Topics, "topic"), plural.Count(s.Partitions, "partition"), s.Asked)
 	if err := cli.Table(w, "NODE NUMBER STATE KAFKA RACK LEADERS REPLICAS AGENTS RELEASE", rows); err != nil {
 		return err
 	}
-	if s.ClusterVersion > 0 {
-		_, _ = fmt.Fprintf(w, "\n%s\n", versionText(s))
-	}
+	_, _ = fmt.Fprintf(w, "\n%s\n", versionText(s))
 	if len(s.Moves) > 0 {
 		_, _ = fmt.Fprintf(w, "\n%s being reassigned:\n", plural.Count(len(s.Moves), "partition"))
 		if err := writeMoves(w, s.Moves); err != nil {
@@ -72,8 +67,22 @@ func Write(w io.Writer, s admin.ClusterStatus) error {
 	return nil
 }
 
+// releaseText is "-" where the node that answers does not know, or does not say.
+func releaseText(s admin.ClusterStatus, n admin.ClusterNode) string {
+	switch {
+	case n.Release > 0:
+		return fmt.Sprint(n.Release)
+	case s.ClusterVersion == 0 && n.Name == s.Asked:
+		return release.Unnumbered()
+	}
+	return "-"
+}
+
 // versionText names the nodes that keep the cluster version below the highest release that runs.
 func versionText(s admin.ClusterStatus) string {
+	if s.ClusterVersion == 0 {
+		return fmt.Sprintf("%s runs release %s, which reports no releases and no cluster version; ask an upgraded node for them", s.Asked, release.Unnumbered())
+	}
 	nodes := slices.DeleteFunc(slices.Clone(s.Nodes), func(n admin.ClusterNode) bool { return n.State == "gone" })
 	highest := s.ClusterVersion
 	for _, n := range nodes {

@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -66,5 +67,32 @@ func TestTheClusterVersionNamesTheNodesThatHoldItBack(t *testing.T) {
 	s.ClusterVersion, s.Nodes[1].Release = 7, 7
 	if got := versionText(s); got != "cluster version 7" {
 		t.Errorf("after it, with a node down: got %q", got)
+	}
+}
+
+func TestTheReleaseOfANodeIsShownAsFarAsTheAnswerTellsIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		status   admin.ClusterStatus
+		releases []string
+		last     string
+	}{
+		"an upgraded node answers": {
+			admin.ClusterStatus{Asked: "n1", ClusterVersion: 7, Nodes: []admin.ClusterNode{{Name: "n1", Release: 7}, {Name: "n2"}}},
+			[]string{"7", "-"}, "cluster version 7",
+		},
+		"65756b96 answers": {
+			admin.ClusterStatus{Asked: "n2", Nodes: []admin.ClusterNode{{Name: "n1"}, {Name: "n2"}}},
+			[]string{"-", "6 or older"}, "n2 runs release 6 or older, which reports no releases and no cluster version; ask an upgraded node for them",
+		},
+	} {
+		var out strings.Builder
+		if err := Write(&out, c.status); err != nil {
+			t.Fatal(err)
+		}
+		lines := strings.Split(out.String(), "\n")
+		column := strings.Index(lines[2], "RELEASE")
+		if got := []string{lines[3][column:], lines[4][column:]}; !slices.Equal(got, c.releases) || lines[6] != c.last {
+			t.Errorf("%s: got\n%s\nwant the releases %q, and %q", name, &out, c.releases, c.last)
+		}
 	}
 }
