@@ -607,6 +607,7 @@ export interface ClusterStatus {
   headless?: string;
   /** An actor of the answering node's broker that failed too often and is no longer restarted. */
   failed?: string;
+  /** The cluster version: the release that all nodes have reached. It never falls. */
   clusterVersion?: number;
   /** How much of the metadata log this node has applied. */
   epoch: number;
@@ -1297,6 +1298,7 @@ export interface LinkStatus {
   problems?: string[];
   notes?: string[];
   partitions?: LinkPartition[];
+  /** the number of the release that the source runs; absent until the link has reached it, and for a Kafka cluster */
   sourceRelease?: number;
   /** offsets of the topics promoted with `copyBack` that the source lacks; -1: unknown */
   copyBackLag?: number;
@@ -1945,6 +1947,7 @@ export interface ClusterNode {
   rack?: string;
   /** `alive`, `draining`, `fenced` or `gone`. */
   state: string;
+  /** The number of the release that it ran when the answering node last heard it; absent if that node has not heard it since its own start. */
   release?: number;
   /** The answering node is in contact with it. */
   reached: boolean;
@@ -2326,6 +2329,7 @@ export interface FleetHost {
   node?: string;
   address?: string;
   version?: string;
+  /** the number of the release that it runs; absent if no upgraded node has a session with it */
   release?: number;
   lastSeen?: string;
   /** it runs its own files, and takes no deployments */
