@@ -133,7 +133,7 @@ func explainFile(w io.Writer, form string, d deploy.Definition, java javaclass.S
 		_, _ = fmt.Fprintln(w)
 	}
 	_, _ = fmt.Fprintln(w, e.summary())
-	if t != nil && len(t.Agents) > 0 {
+	if t != nil && len(t.Agents) > 0 && !topologies.Failed(faults, t.Agents[0].Name) {
 		_, _ = fmt.Fprintf(w, "run it: sluice agent -n %s -f %s\n", t.Agents[0].Name, e.File)
 	}
 	return nil
