@@ -10,11 +10,13 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/kafka/kafkatag"
 	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/internal/topic/offsetgap"
@@ -136,6 +138,12 @@ func DescribeTopics(ctx context.Context, c *kadm.Client, names ...string) ([]Top
 // AddConfigs fills in AllConfigs, and Configs with those that a topic overrides, or with all. It
 // asks for no documentation, which for thousands of topics would not fit into an answer.
 func AddConfigs(ctx context.Context, c *kadm.Client, to []Topic, all bool) error {
+	// Any broker may answer, also one that has yet to learn of a topic that was just created.
+	whileUnknown := backoff.Policy{Min: 20 * time.Millisecond, Max: relistEvery}.For(FailoverMax).On(kerr.UnknownTopicOrPartition)
+	return backoff.Retry(ctx, whileUnknown, func() error { return addConfigsOnce(ctx, c, to, all) })
+}
+
+func addConfigsOnce(ctx context.Context, c *kadm.Client, to []Topic, all bool) error {
 	described, err := c.DescribeTopicConfigs(ctx, TopicNames(to)...)
 	if err != nil {
 		return requestError("describe configs", err)

@@ -20,7 +20,21 @@ func TestAnUnknownConfigIsUnsetOnlyIfTheBrokerHasIt(t *testing.T) {
 	}
 }
 
+func TestTheConfigsOfANewTopicAreDescribedAlthoughABrokerLags(t *testing.T) {
+	cluster, cl := billing(t)
+	cluster.ControlKey(kmsg.DescribeConfigs.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
+		resp.Resources = []kmsg.DescribeConfigsResponseResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "orders", ErrorCode: kerr.UnknownTopicOrPartition.Code}}
+		return resp, nil, true
+	})
+	topics := []Topic{{Name: "orders"}}
+	if err := AddConfigs(t.Context(), kadm.NewClient(cl), topics, true); err != nil || topics[0].Configs["retention.ms"] == "" {
+		t.Errorf("got %v, %v; want the configs of the second answer", topics[0].Configs, err)
+	}
+}
+
 func TestConfigsThatCannotBeDescribedAreNotTakenForNone(t *testing.T) {
+	t.Parallel() // it waits for FailoverMax
 	_, cl := billing(t)
 	if err := AddConfigs(t.Context(), kadm.NewClient(cl), []Topic{{Name: "orders"}, {Name: "absent"}}, false); !errors.Is(err, kerr.UnknownTopicOrPartition) {
 		t.Errorf("got %v, want that a topic is unknown", err)

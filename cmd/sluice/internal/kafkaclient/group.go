@@ -95,7 +95,7 @@ func Seek(ctx context.Context, cl *kgo.Client, warn io.Writer, r kafkaadmin.Rese
 	}
 	plan, err := r.Plan(ctx, cl)
 	if plan.OnlyShowsLag {
-		fmt.Fprintln(warn, "warning: a topic channel shows its lag in this group, and does not follow its offsets; see docs/pipelines/lake.md#write-a-topic-again")
+		_, _ = fmt.Fprintln(warn, "warning: a topic channel shows its lag in this group, and does not follow its offsets; see docs/pipelines/lake.md#write-a-topic-again")
 	}
 	_, hasMembers := errors.AsType[*kafkaadmin.MembersError](err)
 	switch {
