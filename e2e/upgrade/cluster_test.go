@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -184,6 +185,12 @@ func rollingUpgrade(t *testing.T, args ...string) {
 	leave()
 	around.awaitEqualStandby()
 	c.StopAll()
+	for _, m := range c.Nodes[1:] {
+		log, err := os.ReadFile(m.Stderr())
+		if n := strings.Count(string(log), "cluster version raised"); n != 1 {
+			t.Errorf("%s has logged the rise of the cluster version %d times, want once (%v)", m.Name(), n, err)
+		}
+	}
 }
 
 // Nodes of earlier releases than the last cannot run beside this build, so they stop together.
