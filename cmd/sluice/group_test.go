@@ -248,6 +248,7 @@ func TestOffsetsOfGroupsGoThroughAFile(t *testing.T) {
 		}
 	}
 	for _, c := range []struct{ groups, plan, want string }{
+		{"--group a --topic orders", "orders,1,8\n", "a orders 1 8\n"},
 		{"--group a", "orders,1,7\n", "a orders 1 7\n"},
 		{"--group a", "a,orders,0,2\nb,orders,0,2\n", "a orders 0 2\n"},
 		{"--group a --group b", "a,orders,0,1\nb,orders,1,99\n", "a orders 0 1\nb orders 1 10\n"},
@@ -256,6 +257,10 @@ func TestOffsetsOfGroupsGoThroughAFile(t *testing.T) {
 		if got, want := g.sees(reset+c.groups+" --execute --from-file "+path), "\nGROUP TOPIC PARTITION NEW-OFFSET\n"+c.want; got != want {
 			t.Errorf("%s with\n%sgot\n%swant\n%s", c.groups, c.plan, got, want)
 		}
+	}
+	writeFile(t, path, "orders,0,5\norders,1,5\n")
+	if _, errs := g.types(cli.ExitFailed, reset+"--group a --topic orders:0 --execute --from-file "+path); !strings.Contains(errs, "orders-1 is in the plan") {
+		t.Errorf("a file that goes beyond --topic: got %s", errs)
 	}
 	g.sees("group describe a b", "orders 0 1 10 9 ", "orders 1 7 10 3 ", "orders 0 6 10 4 ", "orders 1 10 10 0 ")
 

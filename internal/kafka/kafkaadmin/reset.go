@@ -191,7 +191,7 @@ type Reset struct {
 	Group   string
 	To      Target
 	Only    []Selection // none: the partitions with committed offsets
-	Planned []Move      // instead of Only, for AsPlanned
+	Planned []Move      // for AsPlanned; none may be outside Only
 
 	MustExist bool // otherwise the commit creates the group
 	WithGaps  bool // in the plan's Bounds
@@ -256,19 +256,27 @@ func (r Reset) committed(ctx context.Context, cl *kgo.Client) (kadm.OffsetRespon
 
 // moves lists the partitions that are to move, at least one, with the topics in the order given.
 func (r Reset) moves(ctx context.Context, c *kadm.Client, committed kadm.OffsetResponses) (moves []Move, err error) {
-	moves, chosen := slices.Clone(r.Planned), kadm.TopicsSet{}
+	chosen := committed.Partitions()
 	if len(r.Only) > 0 {
-		chosen, err = Select(ctx, c, r.Only...)
-	} else if r.To.Kind != AsPlanned {
-		chosen = committed.Partitions()
+		if chosen, err = Select(ctx, c, r.Only...); err != nil {
+			return nil, err
+		}
 	}
-	for _, t := range chosen.Sorted() {
-		for _, p := range t.Partitions {
-			moves = append(moves, Move{Topic: t.Topic, Partition: p})
+	for _, m := range r.Planned {
+		if len(r.Only) > 0 && !chosen.Lookup(m.Topic, m.Partition) {
+			return nil, &MoveError{fmt.Errorf("%s-%d is in the plan, but not among the selected partitions", m.Topic, m.Partition)}
+		}
+		moves = append(moves, m)
+	}
+	if r.To.Kind != AsPlanned {
+		for _, t := range chosen.Sorted() {
+			for _, p := range t.Partitions {
+				moves = append(moves, Move{Topic: t.Topic, Partition: p})
+			}
 		}
 	}
 	if len(moves) == 0 {
-		return nil, cmp.Or(err, ErrNoOffsets)
+		return nil, ErrNoOffsets
 	}
 	rank := func(m Move) int {
 		return slices.IndexFunc(r.Only, func(s Selection) bool { return s.Topic == m.Topic })

@@ -36,7 +36,7 @@ var _ = describe(map[string]routeDoc{
 	},
 	"GET /api/v1/group/reset/preview": {
 		summary: "Where a reset would put each offset of a group. Changes nothing. Needs the ACL Describe on the group and its topics.",
-		query: "`name`: the group; `to`: as for sluice group seek, one of earliest, latest, an offset N, -N before the end, +N or ~N from the committed offset, and @TIME; " +
+		query: "`name`: the group; `to`: as for sluice group seek, one of earliest, latest, an offset N, -N before the end, +N or ~N from the committed offset, and @TIME in RFC 3339 or in ms since the epoch; " +
 			"`topic`: only this one, by default all partitions with a committed offset; `partitions`: only these of the topic, as in 0,3",
 		response: groups.ResetPreview{}, errors: groupsResetErrors + ", or a partition has no leader",
 	},

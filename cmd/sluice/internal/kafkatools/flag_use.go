@@ -54,9 +54,8 @@ var flagUses = map[string][]flagUse{
 		{"--describe", "members verbose all-topics"},
 		{"--describe !--members", "state"},
 		{"--describe !--members !--state", "offsets"},
-		{"--delete-offsets", "topic"},
+		{"--delete-offsets|--reset-offsets", "topic"},
 		{"--reset-offsets", "execute dry-run export from-file to-earliest to-latest to-current to-offset shift-by to-datetime by-duration"},
-		{"--reset-offsets !--from-file", "topic"},
 		{"--reset-offsets !--topic", "all-topics"},
 	},
 	"kafka-configs": {

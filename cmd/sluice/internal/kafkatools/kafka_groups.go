@@ -293,7 +293,6 @@ func kafkaReset(ctx context.Context, cmd *cobra.Command, cl *kgo.Client, names, 
 		if plan, err = readResetPlan(path, names); err != nil {
 			return err
 		}
-		only = nil // the file names the partitions
 	} else if !f.Changed("all-topics") && len(only) == 0 {
 		return &cli.UsageError{Err: fmt.Errorf("kafka-consumer-groups --reset-offsets: want --topic or --all-topics")}
 	}

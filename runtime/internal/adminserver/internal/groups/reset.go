@@ -49,7 +49,7 @@ type PreviewQuery struct{ reset kafkaadmin.Reset }
 func ParsePreviewQuery(v url.Values) (q PreviewQuery, err error) {
 	q.reset = kafkaadmin.Reset{Group: v.Get("name"), MustExist: true, WithGaps: true}
 	if q.reset.To, err = kafkaadmin.ParseTarget(v.Get("to")); err != nil {
-		return q, fmt.Errorf("to=%w (a + is %%2B in a URL)", err)
+		return q, fmt.Errorf("to=%w (a + is %%2B in a URL; TIME is in RFC 3339, or in ms since the epoch)", err)
 	}
 	only := kafkaadmin.Selection{Topic: v.Get("topic")}
 	if list := v.Get("partitions"); list != "" {
