@@ -2,6 +2,7 @@ package taildir
 
 import (
 	"context"
+	"maps"
 	"path/filepath"
 	"slices"
 	"time"
@@ -43,10 +44,16 @@ func (rc *recovery) leave(ctx context.Context, f *tailFile) error {
 func (rc *recovery) dropOrphans(ctx context.Context) error {
 	late := time.Since(rc.files.started) >= rc.idle.timeout
 	var gone, away []*storedStream
-	for _, s := range rc.positions.stored.byName {
+	for _, s := range slices.Collect(maps.Values(rc.positions.stored.byName)) {
 		f := rc.files.byID[s.id]
 		if f == nil && s.left.IsZero() {
 			f = rc.files.adopt(s)
+		}
+		// The start has left s to the turn of its file. If that file went first, nothing else reads the rest.
+		if f == nil || !s.couldBeOf(f) {
+			if err := rc.recoverStored(ctx, s); err != nil {
+				return err
+			}
 		}
 		there := rc.files.byPath[s.path]
 		switch {

@@ -123,7 +123,8 @@ func (set *fileSet) awaitsTurn(s *storedStream) bool {
 	if f == nil || f.stream != "" {
 		return false
 	}
-	awaits := true
+	// A file that was deleted between the listing and the open gets no turn.
+	awaits := f.f != nil || !f.deleted(set.inodes)
 	if f.reserved != s {
 		f.peek(func() {
 			awaits = s.isIn(f) || s.born == f.born && set.copies.recognized && codecOf(f.f, f.path) != nil

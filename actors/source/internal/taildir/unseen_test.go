@@ -378,3 +378,25 @@ func TestTheNextLogInTheSameFileIsNoCopyOfTheLastOne(t *testing.T) {
 	tl.stop()
 	tl.wantsLost(0)
 }
+
+func TestALogThatIsCompressedWhileTheSourceStartsIsReadToItsEnd(t *testing.T) {
+	var atOpen atomic.Pointer[func()]
+	defer taildir.GiveBirths(func() int64 {
+		if do := atOpen.Swap(nil); do != nil {
+			(*do)()
+		}
+		return 1
+	})()
+	tl := newTail(t, `app\.log`, "idleTimeout", "50")
+	tl.write("app.log", "a\n")
+	tl.do(os.Link(tl.path("app.log"), tl.path("../keeps-the-inode")))
+	tl.start().wants("a")
+	tl.stop()
+	tl.write("app.log", "b\n")
+	atOpen.Store(new(func() { tl.rotate("create", "app.log.1.gz") })) // after the listing has found the log
+	tl.start().wants("b")
+	tl.write("app.log", "last\n")
+	tl.wants("b", "last")
+	tl.wantsLost(0)
+	tl.stop()
+}
