@@ -325,7 +325,8 @@ func (c *serverConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if !c.infoRead {
 		c.infoRead = bytes.IndexByte(b[:n], '\n') >= 0
-		if c.read += n; c.read > infoLineMax {
+		c.read += n
+		if c.read > infoLineMax {
 			return 0, errNoInfoLine
 		}
 	}

@@ -28,7 +28,8 @@ func MeasureGroups(ctx context.Context, cl *kgo.Client, names []string, anyType 
 	c := kadm.NewClient(cl)
 	described, failed := DescribeGroups(ctx, cl, names, anyType)
 	var topics []string
-	if lags.Groups, topics = fetchOffsets(ctx, c, described, failed); len(topics) == 0 {
+	lags.Groups, topics = fetchOffsets(ctx, c, described, failed)
+	if len(topics) == 0 {
 		return lags, GroupErrors(failed)
 	}
 	starts, startsErr := c.ListStartOffsets(ctx, topics...)

@@ -149,7 +149,8 @@ func (t Target) Resolve(m Move, b Bounds) (int64, error) {
 func (t Target) ResolveAll(ctx context.Context, cl *kgo.Client, moves []Move, ends kadm.ListedOffsets, withGaps bool) (b Bounds, err error) {
 	c, topics := kadm.NewClient(cl), slices.Collect(maps.Keys(ends))
 	b.Ends = ends
-	if b.Starts, err = ListOffsets(ctx, c.ListStartOffsets, topics); err == nil && t.Kind == AtTime {
+	b.Starts, err = ListOffsets(ctx, c.ListStartOffsets, topics)
+	if err == nil && t.Kind == AtTime {
 		b.Times, err = c.ListOffsetsAfterMilli(ctx, t.N, topics...)
 	}
 	if err != nil {

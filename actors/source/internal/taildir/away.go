@@ -38,9 +38,9 @@ func (rc *recovery) leave(ctx context.Context, f *tailFile) error {
 }
 
 // dropOrphans handles stored streams whose file does not match any more: one
-// that was renamed away while nobody looked is read to its end. After the idle
-// time those of deleted files, and where the birth is not known, are forgotten, and of
-// the others all but awayMax.
+// that was renamed away while nobody looked is read to its end, and one that was deleted
+// before its turn is read from its rotated copy. After the idle time those of deleted files,
+// and where the birth is not known, are forgotten, and of the others all but awayMax.
 func (rc *recovery) dropOrphans(ctx context.Context) error {
 	late := time.Since(rc.files.started) >= rc.idle.timeout
 	var gone, away []*storedStream

@@ -47,7 +47,8 @@ func (w *walk) descend(ctx context.Context, p *Pattern, dir string, folders []fo
 	if len(folders) > 0 && folders[0].varying == nil {
 		return w.descend(ctx, p, path.Join(dir, folders[0].literal), folders[1:])
 	}
-	if w.truncated = w.truncated || w.enough != nil && w.enough(w.listed); w.truncated {
+	w.truncated = w.truncated || w.enough != nil && w.enough(w.listed)
+	if w.truncated {
 		return nil
 	}
 	w.listed++
