@@ -165,21 +165,25 @@ func TestABackupGivesWayOnAFullDataDisk(t *testing.T) {
 
 func TestARestoreTakesNoDiskOfAnotherStore(t *testing.T) {
 	tier.Medium(t)
-	d := openThreeDisks(t)
-	d.logOn(d.a, "x")
-	p, unmarked, to := snapshotOf(t, d.Store), t.TempDir(), newRestoreTarget(t, 2, suiteKeys)
-	must(t, os.CopyFS(unmarked+"/disk.segments", os.DirFS(d.a+"/disk.segments")))
-	alias := t.TempDir() + "/alias"
-	must(t, os.Symlink(to.disks[0], alias))
-	before := readTree(t, d.a)
-	for disk, want := range map[string]string{d.a: "belongs to", d.b: "belongs to", d.main: "main directory", unmarked: "holds segments", to.main + "/x": "inside", alias: "listed twice"} {
-		to.disks[1] = disk
-		_, err := to.begin(d.Store, p)
-		wantErrorWith(t, err, want)
-		if len(readTree(t, to.main))+len(readTree(t, to.disks[0])) > 0 || !maps.Equal(before, readTree(t, d.a)) {
-			t.Fatalf("the refusal of %s has changed files", disk)
+	// On a real clock, the running store's probe could write to its disk between the two comparisons.
+	synctest.Test(t, func(t *testing.T) {
+		d := openThreeDisks(t)
+		d.logOn(d.a, "x")
+		p, unmarked, to := snapshotOf(t, d.Store), t.TempDir(), newRestoreTarget(t, 2, suiteKeys)
+		must(t, os.CopyFS(unmarked+"/disk.segments", os.DirFS(d.a+"/disk.segments")))
+		alias := t.TempDir() + "/alias"
+		must(t, os.Symlink(to.disks[0], alias))
+		synctest.Wait()
+		before := readTree(t, d.a)
+		for disk, want := range map[string]string{d.a: "belongs to", d.b: "belongs to", d.main: "main directory", unmarked: "holds segments", to.main + "/x": "inside", alias: "listed twice"} {
+			to.disks[1] = disk
+			_, err := to.begin(d.Store, p)
+			wantErrorWith(t, err, want)
+			if len(readTree(t, to.main))+len(readTree(t, to.disks[0])) > 0 || !maps.Equal(before, readTree(t, d.a)) {
+				t.Fatalf("the refusal of %s has changed files", disk)
+			}
 		}
-	}
+	})
 }
 
 func TestAnInterruptedRestoreOntoDisksRunsAgain(t *testing.T) {
