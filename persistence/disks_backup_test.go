@@ -165,7 +165,7 @@ func TestABackupGivesWayOnAFullDataDisk(t *testing.T) {
 
 func TestARestoreTakesNoDiskOfAnotherStore(t *testing.T) {
 	tier.Medium(t)
-	// On a real clock, the running store's probe could write to its disk between the two comparisons.
+	// On a real clock, the running store's probe would sometimes change the files that are compared.
 	synctest.Test(t, func(t *testing.T) {
 		d := openThreeDisks(t)
 		d.logOn(d.a, "x")
